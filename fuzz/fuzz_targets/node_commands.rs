@@ -19,7 +19,11 @@ fuzz_target!(|data: &[u8]| {
     let mut now = Now { mono: Mono::from_millis(1000), wall_us: 1_700_000_000_000_000 };
     let mut rng = Rng::from_seed(1);
     let identity = Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
-    let config = ServerConfig { save: Vec::new(), proto_max_bulk_len: 1 << 20, ..ServerConfig::default() };
+    let mut config =
+        ServerConfig { save: Vec::new(), proto_max_bulk_len: 1 << 20, ..ServerConfig::default() };
+    ["json-commands", "bloom-commands"]
+        .iter()
+        .for_each(|name| config.set(name, &["yes"]).expect("a directive"));
     let mut node = Node::new(config, identity, Seeds { hash: [1, 2], secret: 4, rng: 3 }, now);
     let mut outs = Outputs::new();
     let peer = Peer { local: true, ..Peer::default() };

@@ -79,6 +79,7 @@ def scan(link, between_pages):
 def test_commands_for_several_shards(site):
     link = Cluster(site, "cluster-databases 2", replicas=0).proxy.connect()
     assert run(link, "MSET a 1 b 2 c 3 a 4", "MGET c x a b a", "EXISTS a b a x", "DBSIZE") == [b"OK", [b"3", NULL, b"4", b"2", b"4"], b"3", b"3"]
+    assert link.call("JSON.GET").startswith(b"-ERR unknown command"), "Dapr would change its format"
     assert sorted(link.call("KEYS", "*")) == [b"a", b"b", b"c"] and link.call("RANDOMKEY") in (b"a", b"b", b"c")
     assert run(link, "RENAME a b", "MSETNX x 1 y 2", "SUNION a b", "BLPOP a b 0") == [CROSS_SLOT] * 4
     assert run(link, "SELECT 1", "MSET a 5 b 6", "FLUSHDB SYNC", "DBSIZE", "SELECT 0", "DEL a b x") == [b"OK"] * 3 + [b"0", b"OK", b"2"]
@@ -94,6 +95,18 @@ def test_commands_for_several_shards(site):
     assert run(link, "SCRIPT FLUSH", "EVAL return(7) 1 a", f"EVALSHA {digest} 1 b") == [b"OK", b"7", b"7"]
     assert run(link, "MULTI", "SET a 1", "SET b 1", "EXEC", "MGET a b") == [b"OK", b"QUEUED", b"QUEUED", CROSS_SLOT, [NULL, NULL]]
     assert run(link, "MULTI", "SET a 1", "FLUSHALL", "EXEC", "DBSIZE")[3:] == [b"-EXECABORT Transaction discarded because of previous errors.", b"1"]
+
+
+def test_fieldsets_documents_and_filters_follow_their_slots(site):
+    cluster = Cluster(site, *PATIENT, "json-commands yes", "bloom-commands yes")
+    link, target = cluster.proxy.connect(), cluster.owner("c")
+    assert run(link, "HIMPORT PREPARE kept f", "HIMPORT PREPARE gone f", "HIMPORT SET a gone 1", "HIMPORT SET b gone 2") == [b"OK"] * 4
+    assert run(link, "HIMPORT DISCARD gone", "JSON.SET {a}d $ [1]", "JSON.SET {b}d $ [2]", "BF.ADD {a}f x") == [b"1", b"OK", b"OK", b"1"]
+    assert all(reply.startswith(b"-ERR no such fieldset") for reply in run(link, *(f"HIMPORT SET {key} gone 3" for key in "abc")))
+    cluster.move(str(SLOTS["{a}"]), target)
+    cluster.crash(target)
+    assert run(link, "HIMPORT SET a kept 4", "HGET a f", "JSON.ARRAPPEND {a}d . 5", "BF.MEXISTS {a}f x y") == [b"OK", b"4", b"2", [b"1", b"0"]]
+    assert run(link, "MULTI", "DEL {a}f", "EXEC NX a", "MULTI", "DEL {a}f", "EXEC XX b", "JSON.GET {a}d")[2::3] == [NULL, CROSS_SLOT]
 
 
 def test_long_pipeline_whose_client_reads_last(site):

@@ -251,6 +251,17 @@ def test_unsupported_data_is_named_and_counted(lab):
         assert node.process.wait(TIMEOUT) == 1 and kept in node.log(), node.log()
 
 
+@pytest.mark.site(password="secret")
+def test_join_names_unsupported_data_and_changes_nothing(lab):
+    redis, node = lab.start(lab.redis), lab.start(lab.tanist)
+    lab.site.sentinel(redis, port=26379)
+    for line in ["ARSET a 5 x", "ARSET b 5 x", "SET s 1"]:
+        redis.call(*line.split())
+    refusal = lab.site.tanist("join", node, redis, status=2)
+    assert "the type array (keys: 2" in refusal and "commands that Tanist lacks: ARSET" in refusal, refusal
+    assert node.is_primary() and redis.field("rdb_saves") == "0"
+
+
 def test_replica_stores_its_copy_and_is_not_promoted_without_it(lab):
     redis = lab.start(lab.redis)
     redis.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
@@ -270,9 +281,9 @@ def test_replica_stores_its_copy_and_is_not_promoted_without_it(lab):
 def test_stock_configuration_starts(lab):
     stock = lab.redis[0].parent.parent / "etc/redis.conf"
     lines = [line for line in stock.read_text().splitlines() if not line.startswith(("port", "bind", "dir", "pidfile", "logfile"))]
-    extra = ["loadmodule /lib/rejson.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm", "repl-diskless-load flushdb"]
+    extra = ["loadmodule /lib/rejson.so", "loadmodule /lib/redisearch.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm", "repl-diskless-load flushdb"]
     node, redis = lab.start(lab.tanist, *lines, *extra), lab.start(lab.redis)
-    assert "JSON.* will be missing" in node.log()
+    assert "FT.* will be missing" in node.log() and node.call("JSON.SET", "document", "$", "1") == "OK"
     settings = redis.call("CONFIG", "GET", "*")
     own = {"port", "bind", "dir", "replicaof", "slaveof"}
     lab.start(lab.tanist, *(f'{name} "{text}"' for name, text in zip(settings[::2], settings[1::2]) if text and name not in own))

@@ -20,6 +20,8 @@ mod targets {
     mod cluster_bus;
     mod config_file;
     mod intset_bytes;
+    mod json_path;
+    mod json_value;
     mod link_frames;
     mod node_commands;
     mod node_restore;

@@ -43,6 +43,9 @@ impl Users {
         context: AclContext<'_>,
         seen: &mut BTreeSet<&'l [u8]>,
     ) -> Result<(), LineError> {
+        if line.starts_with(b"role ") {
+            return Err(LineError::Rules(vec![(String::new(), RuleError::Role)]));
+        }
         let mut words = line.split(|&b| b == b' ');
         let (Some(b"user"), Some(name)) = (words.next(), words.next()) else { return Err(LineError::NoUser) };
         if has_spaces(name) {

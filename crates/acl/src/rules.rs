@@ -5,7 +5,7 @@ use super::selector::{KeyPattern, Scope, Selector};
 use super::user::{Password, User};
 use super::{AclContext, has_spaces};
 use std::collections::BTreeSet;
-use tanist_text::acl::{CATEGORIES, EMPTY_CATEGORIES};
+use tanist_text::acl::{CATEGORIES, OPTIONAL_CATEGORIES, is_foreign_command};
 use thiserror::Error;
 
 /// Why a rule is invalid. Prints as Valkey's message, which tools compare.
@@ -17,6 +17,9 @@ pub enum RuleError {
     /// Not a rule.
     #[error("Syntax error")]
     Syntax,
+    /// A rule for the roles of Valkey 9.2.
+    #[error("Roles are not supported. Give the user the rules of each role as a selector")]
+    Role,
     /// All keys are allowed already.
     #[error(
         "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. \
@@ -92,6 +95,8 @@ impl User {
             }
             // Payloads are always checked.
             b"skip-sanitize-payload" | b"sanitize-payload" => {}
+            b"resetroles" => {}
+            role if role.starts_with(b"role=") => return Err(RuleError::Role),
             b"clearselectors" => self.selectors.truncate(1),
             b"reset" => *self = User::without_permissions(&self.name, context.channels),
             _ => return self.apply_other(rule, context),
@@ -163,8 +168,11 @@ impl Selector {
             [b'+', name @ ..] if name.contains(&b'|') => self.allow_part(name, context),
             [sign @ (b'+' | b'-'), name @ ..] => {
                 let on = *sign == b'+';
-                let command = context.table.find(name).ok_or(RuleError::Unknown)?;
-                self.change(command, on, context);
+                match context.table.find(name) {
+                    Some(command) => self.change(command, on, context),
+                    None if !on && is_foreign_command(name) => {}
+                    None => return Err(RuleError::Unknown),
+                }
                 self.note_rule(on, &String::from_utf8_lossy(name));
                 Ok(())
             }
@@ -219,7 +227,7 @@ impl Selector {
         let name = String::from_utf8_lossy(name).to_ascii_lowercase();
         let category = CATEGORIES
             .into_iter()
-            .chain(EMPTY_CATEGORIES)
+            .chain(OPTIONAL_CATEGORIES)
             .find(|c| name[1..] == **c)
             .ok_or(RuleError::Unknown)?;
         for command in context.table.in_category(category) {

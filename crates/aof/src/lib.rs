@@ -25,5 +25,5 @@ pub use scanner::{Item, Scanner};
 /// Whether a file that begins with these bytes begins with a snapshot. Commands may follow it.
 #[must_use]
 pub fn begins_with_snapshot(head: &[u8]) -> bool {
-    head.starts_with(b"REDIS") || head.starts_with(b"VALKEY")
+    [&b"REDIS"[..], b"VALKEY", b"VCS"].iter().any(|magic| head.starts_with(magic))
 }

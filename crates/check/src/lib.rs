@@ -109,7 +109,7 @@ fn by_head(path: &Path, head: &[u8]) -> Option<Kind> {
     if is_called("manifest") {
         return Some(Kind::Manifest);
     }
-    if head.starts_with(b"REDIS") || head.starts_with(b"VALKEY") || is_called("rdb") {
+    if tanist_aof::begins_with_snapshot(head) || is_called("rdb") {
         return Some(Kind::Snapshot);
     }
     if head.starts_with(b"tanist-state") || is_called("state") {

@@ -3,7 +3,7 @@
 use tanist_server::{Statistics, TypeStatistics};
 use tanist_types::DbIndex;
 
-/// The columns. Values of modules are never loaded.
+/// The columns.
 const TYPES: [&str; 7] = ["string", "list", "set", "zset", "hash", "module", "stream"];
 
 /// The name of a row, and its value for a type.

@@ -10,6 +10,7 @@
 //! Source: Flajolet, Fusy, Gandouet, Meunier, "HyperLogLog", 2007; the estimator is Ertl's ("New cardinality estimation
 //! algorithms for HyperLogLog sketches", 2017), as in Redis since version 4.
 
+use crate::murmur::murmur;
 use crate::vectors;
 use std::borrow::Cow;
 
@@ -40,31 +41,9 @@ pub struct Sketch<'a> {
 
 /// Returns the register index of an element and the value it requires.
 pub fn register_for(element: &[u8]) -> (usize, u8) {
-    let hash = murmur(element);
+    let hash = murmur(element, 0xadc8_3b19);
     let bits = hash >> 14 | 1 << HASH_BITS;
     ((hash & (REGISTERS as u64 - 1)) as usize, bits.trailing_zeros() as u8 + 1)
-}
-
-/// 64-bit MurmurHash2 (A. Appleby) with Redis' seed.
-fn murmur(data: &[u8]) -> u64 {
-    const SEED: u64 = 0xadc8_3b19;
-    const M: u64 = 0xc6a4_a793_5bd1_e995;
-    let mix = |word: u64| {
-        let word = word.wrapping_mul(M);
-        (word ^ word >> 47).wrapping_mul(M)
-    };
-    let mut hash = SEED ^ (data.len() as u64).wrapping_mul(M);
-    let (words, rest) = data.as_chunks::<8>();
-    for word in words {
-        hash = (hash ^ mix(u64::from_le_bytes(*word))).wrapping_mul(M);
-    }
-    if !rest.is_empty() {
-        let mut last = [0; 8];
-        last[..rest.len()].copy_from_slice(rest);
-        hash = (hash ^ u64::from_le_bytes(last)).wrapping_mul(M);
-    }
-    hash = (hash ^ hash >> 47).wrapping_mul(M);
-    hash ^ hash >> 47
 }
 
 /// A run of a sparse sketch: register value, number of registers, encoded length in bytes.

@@ -11,6 +11,7 @@
 #![deny(unsafe_code)]
 
 mod blob;
+pub mod bloom;
 mod collection;
 mod duplicates;
 mod element_table;
@@ -21,6 +22,7 @@ mod intset;
 mod list;
 mod listpack;
 mod mover;
+mod murmur;
 mod node_deque;
 mod policy;
 mod prefetch;

@@ -30,7 +30,7 @@ impl std::fmt::Debug for Seed {
 impl Seed {
     /// Makes a seed of two random words.
     #[must_use]
-    pub fn new(seed: [u64; 2]) -> Seed {
+    pub const fn new(seed: [u64; 2]) -> Seed {
         Seed { k0: seed[0], k1: seed[1] }
     }
 

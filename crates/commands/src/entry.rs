@@ -20,7 +20,7 @@ impl<H: Copy> EntryOf<H> {
     /// has the ACL category `keyspace`.
     pub const fn new(name: &'static str, arity: i16, family: Family, handler: H, flags: &[Flags]) -> Self {
         let mut command = describe(name, arity, family);
-        command.flags = Flags::of(flags);
+        command.flags = command.flags.and(Flags::of(flags));
         if matches!(family, Family::Generic) {
             command.acl = &["keyspace"];
         }
@@ -102,7 +102,7 @@ const fn describe(full_name: &'static str, arity: i16, family: Family) -> Comman
         name: full_name.split_at(name_at).1,
         full_name,
         arity,
-        flags: Flags::of(&[]),
+        flags: MODULE.when(family.module().is_some()),
         keys: &[],
         family,
         subcommands: Subcommands::None,

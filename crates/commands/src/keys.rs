@@ -26,6 +26,14 @@ pub fn find(command: &Command, args: Args<'_, '_>) -> Option<Vec<FoundKey>> {
 /// Calls `f` for each key of a command whose arity has been checked. If it returns `None`, ignore the keys
 /// passed to `f`: the arguments contradict a specification.
 pub fn visit(command: &Command, args: Args<'_, '_>, f: &mut dyn FnMut(FoundKey)) -> Option<()> {
+    // Clients would look for the keys of every `EXEC` if it had a specification.
+    if command.keys.is_empty() && args.len() > 1 && command.full_name == "exec" {
+        let KeySpec { access, flags, .. } = KeySpec::READ;
+        crate::conditions::parse(args)
+            .ok()?
+            .iter()
+            .for_each(|it| f(FoundKey { index: it.index, access, flags }));
+    }
     for spec in command.keys {
         let ((from, to, step), &KeySpec { access, flags, .. }) = match spec.per_call.map(|find| find(args)) {
             Some((positions, of_call)) => ((positions.start, positions.end, 1), of_call),

@@ -7,28 +7,32 @@
 //! - [`entry`]: builds table entries; [`command`]: what they describe; [`keys`]: finds the keys among the arguments.
 //! - `context`: what a handler can access; [`blocking`]: timeouts and waits; [`usage`]: access times and frequencies.
 //! - `prelude`: the names that files with handlers share; `lifetime`, `pop`: arguments that several families have.
-//! - [`optional`]: effects that older replicas skip.
+//! - [`optional`]: effects that older replicas skip; [`conditions`]: those of `EXEC`.
 //! - [`values`]: encodes values for `DUMP`, snapshots and digests.
 
 #![forbid(unsafe_code)]
 
 pub mod blocking;
 pub mod command;
+pub mod conditions;
 mod context;
 pub mod entry;
 pub mod error;
 pub mod expiry;
+pub mod foreign;
 pub mod keys;
 pub mod optional;
 pub mod usage;
 pub mod values;
 
 mod bitmap;
+mod bloom;
 mod element_scan;
 mod generic;
 mod geo;
 mod hash;
 mod hyperloglog;
+mod json;
 mod lifetime;
 mod list;
 mod pop;
@@ -41,6 +45,7 @@ mod string;
 
 pub use context::{Caller, Changes, Ctx, Environment, KeyStats};
 pub use generic::keys::{KeyFilter, scan_options};
+pub use hash::replace_hash;
 pub use scan_cursor::slot_of_cursor;
 pub use sorted_set::parse_double;
 
@@ -56,7 +61,7 @@ pub type Handler = fn(&mut Ctx<'_>, Args<'_, '_>) -> Outcome;
 pub type TableEntry = entry::EntryOf<Handler>;
 
 /// The table entries of all data commands, by family and by file.
-pub static FAMILIES: [&[&[TableEntry]]; 10] = [
+pub static FAMILIES: [&[&[TableEntry]]; 12] = [
     generic::FILES,
     string::FILES,
     bitmap::FILES,
@@ -67,6 +72,8 @@ pub static FAMILIES: [&[&[TableEntry]]; 10] = [
     set::FILES,
     hash::FILES,
     stream::FILES,
+    json::FILES,
+    bloom::FILES,
 ];
 
 /// Parses a decimal integer like Redis: no spaces, plus sign or leading zeros.

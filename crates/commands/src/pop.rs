@@ -8,6 +8,11 @@ pub(crate) fn parse_pop_count(text: &[u8]) -> Result<usize, Error> {
     parse_size(text).ok_or(Error::fixed("ERR value is out of range, must be positive"))
 }
 
+/// Parses the value of `COUNT`.
+pub(crate) fn parse_positive_count(text: &[u8]) -> Result<usize, Error> {
+    parse_size(text).filter(|n| *n > 0).ok_or(Error::fixed("ERR count should be greater than 0"))
+}
+
 /// Parses `numkeys`.
 pub(crate) fn parse_key_count(text: &[u8]) -> Result<usize, Error> {
     parse_size(text).filter(|n| *n > 0).ok_or(Error::fixed("ERR numkeys should be greater than 0"))
@@ -32,9 +37,7 @@ impl<E> MultiPop<E> {
         let end = parse_end(args.get(keys.end).ok_or(Error::SYNTAX)?)?;
         let count = match (args.get(keys.end + 1), args.get(keys.end + 2)) {
             (None, _) => 1,
-            (Some(word), Some(text)) if word.eq_ignore_ascii_case(b"COUNT") => parse_size(text)
-                .filter(|n| *n > 0)
-                .ok_or(Error::fixed("ERR count should be greater than 0"))?,
+            (Some(word), Some(text)) if word.eq_ignore_ascii_case(b"COUNT") => parse_positive_count(text)?,
             _ => return Err(Error::SYNTAX),
         };
         if args.len() > keys.end + 3 {

@@ -44,6 +44,10 @@ choices! {
     ClusterConfigSave { Sync = "sync", BestEffort = "best-effort" }
     /// Whether `INFO` omits the additions that tools for Redis would misread.
     CompatibleInfo { Auto = "auto", Yes = "yes", No = "no" }
+    /// The strongest compression of replication; `yes` is LZ4.
+    Compression { No = "no", Yes = "yes", Lz4 = "lz4", Zstd = "zstd" }
+    /// Whether clients have the commands of a module; `auto` needs a `loadmodule` line.
+    ModuleCommands { Auto = "auto", Yes = "yes", No = "no" }
     /// Which address of a node a cluster returns to clients.
     EndpointType { Ip = "ip", Hostname = "hostname", Unknown = "unknown-endpoint" }
     /// Whether protected commands and directives are allowed, and from where.

@@ -257,6 +257,38 @@ impl Codec for Text {
     }
 }
 
+/// A number between 0 and 1.
+pub(crate) struct ErrorRate;
+
+impl Codec for ErrorRate {
+    type Value = f64;
+
+    fn parse(&self, args: &[&str], _: &f64, _: Source) -> Result<f64, InvalidValue> {
+        let rate = single(args)?.parse().ok().filter(|rate| 0.0 < *rate && *rate < 1.0);
+        rate.ok_or_else(|| "argument must be a number between 0 and 1 exclusive".to_owned())
+    }
+
+    fn text(&self, value: &f64) -> String {
+        value.to_string()
+    }
+}
+
+/// Also takes the words of other releases, which a function translates from lower case.
+pub(crate) struct Synonyms<C>(pub(crate) C, pub(crate) fn(&str) -> Option<&'static str>);
+
+impl<C: Codec> Codec for Synonyms<C> {
+    type Value = C::Value;
+
+    fn parse(&self, args: &[&str], old: &C::Value, source: Source) -> Result<C::Value, InvalidValue> {
+        let word = single(args)?;
+        self.0.parse(&[self.1(&word.to_ascii_lowercase()).unwrap_or(word)], old, source)
+    }
+
+    fn text(&self, value: &C::Value) -> String {
+        self.0.text(value)
+    }
+}
+
 /// One of several fixed words.
 pub(crate) struct Word<T>(PhantomData<T>);
 

@@ -10,7 +10,9 @@ pub mod choice;
 mod codec;
 mod directive;
 pub mod file;
+mod foreign;
 mod load;
+mod modules;
 mod repeated_directives;
 pub mod rewrite;
 mod server;
@@ -19,10 +21,12 @@ mod table;
 pub mod units;
 
 pub use directive::{Directive, Mutability, Support};
+pub use foreign::consequence_of_ignoring;
 pub use load::{
     CommandLine, IncludeReader, Included, LoadError, Loaded, MAX_INCLUDE_DEPTH, override_includes, rewritten,
     rewritten_whole, without_effect,
 };
+pub use modules::Module;
 pub use repeated_directives::{Origin, Rename, RepeatedDirectives, UserLine};
 pub use server::{CheckedSet, ConfigError, SetError};
 pub use special::{

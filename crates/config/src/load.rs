@@ -13,6 +13,7 @@ use crate::choice::AppendFsync;
 use crate::codec::Source;
 use crate::directive::Directive;
 use crate::file::{ConfigFile, Line, LineError, SourceLine, Statement};
+use crate::foreign::{self, Verdict};
 use crate::repeated_directives::{Origin, OtherDirective, Rename, UserLine, other_directive};
 use crate::{ServerConfig, rewrite};
 use tanist_text::lossless;
@@ -23,6 +24,10 @@ pub const MAX_INCLUDE_DEPTH: usize = 16;
 
 /// The comment that ends the file in the text of [`CommandLine::text`].
 const OPTIONS: &[u8] = b"# Standard input and options of the command line";
+
+/// The error for a name that no release of Redis or Valkey had when this one was made.
+const UNKNOWN: &str = "Unknown directive or wrong number of arguments. If it belongs to a later Redis or Valkey, or to a \
+    module, remove this line to start without it";
 
 /// An included file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,6 +147,7 @@ pub fn without_effect(name: &str) -> String {
     // Users rely on these, so the warning says what is missing.
     let consequence = match name {
         "tls-dh-params-file" => ": keys are exchanged with elliptic curves, which need no parameters",
+        "cluster-replica-priority" => ": use 'replica-priority'",
         _ => "",
     };
     format!("'{name}' is accepted but has no effect in this version{consequence}")
@@ -265,20 +271,32 @@ impl Loaded {
     ) -> Result<(), LoadError> {
         let bad = || LineError::at(line, "Unknown directive or wrong number of arguments");
         let args = line.text_args();
-        match (other_directive(&line.name).ok_or_else(bad)?, args.as_slice()) {
+        let Some(other) = other_directive(&line.name) else {
+            match foreign::verdict(&line.name, &args) {
+                None => return Err(LineError::at(line, UNKNOWN).into()),
+                Some(_) if args.is_empty() => return Err(bad().into()),
+                Some(Verdict::Refused(why)) => return Err(LineError::at(line, why).into()),
+                Some(Verdict::Warning(text)) => self.warnings.push(text),
+                Some(Verdict::Harmless) => {}
+            }
+            return Ok(());
+        };
+        match (other, args.as_slice()) {
             (OtherDirective::Include, [pattern]) => return self.include(line, pattern, includes, depth),
             (OtherDirective::Rename, [old, new]) => {
                 let source_line = SourceLine::of(line);
                 self.config.lists.renames.push(Rename { old: old.clone(), new: new.clone(), source_line });
             }
-            (OtherDirective::Module, [path, ..]) => {
-                self.warnings.push(crate::repeated_directives::missing_module(path));
+            (OtherDirective::Module, [path, options @ ..]) => {
+                for (directive, value) in crate::modules::directives_among(path, options) {
+                    self.config
+                        .set(directive, &[value])
+                        .map_err(|error| LineError::at(line, error.to_string()))?;
+                }
+                self.warnings.extend(crate::modules::missing_commands(path));
                 self.config.lists.modules.push(args);
             }
             (OtherDirective::Obsolete, [_]) => {}
-            (OtherDirective::RedisOnly, [_, ..]) => {
-                self.warnings.push(without_effect(&line.name));
-            }
             (OtherDirective::Sentinel, _) => {
                 return Err(LineError::at(
                     line,
@@ -395,12 +413,17 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 7] = [
+const OMITTED: [&str; 12] = [
+    "bloom-commands",
     "compatible-info",
+    "json-commands",
     "quorum-commit-forming",
     "quorum-commit-wait",
+    "repl-compression",
     "repl-throttling-enabled",
     "replica-observer",
+    "replica-read-timeout",
+    "replica-reads",
     "replicate-users",
     "reported-redis-version",
 ];

@@ -1,5 +1,5 @@
 //! Directives that [`ServerConfig`](crate::ServerConfig) has no field for: those that can be repeated, and names
-//! that are accepted without effect.
+//! that no longer have a meaning.
 
 use crate::file::{SourceLine, Statement};
 use tanist_text::words::quote;
@@ -99,8 +99,6 @@ pub(crate) enum OtherDirective {
     Sentinel,
     /// No longer has a meaning; accepted silently.
     Obsolete,
-    /// Of Redis or its modules, but not of Valkey 9.1; accepted with a warning.
-    RedisOnly,
 }
 
 const OBSOLETE: [&str; 5] = [
@@ -110,48 +108,6 @@ const OBSOLETE: [&str; 5] = [
     "io-threads-do-reads",
     "dynamic-hz",
 ];
-
-const REDIS_ONLY: [&str; 15] = [
-    "aof-disable-auto-gc",
-    "aof-load-corrupt-tail-max-size",
-    "array-slice-size",
-    "array-sparse-kmax",
-    "array-sparse-kmin",
-    "cluster-compatibility-sample-ratio",
-    "cluster-slot-migration-handoff-max-lag-bytes",
-    "cluster-slot-migration-write-pause-timeout",
-    "key-memory-histograms",
-    "loadmodule-ex",
-    "lookahead",
-    "repl-rdb-channel",
-    "replica-full-sync-buffer-limit",
-    "sanitize-dump-payload",
-    "vset-force-single-threaded-execution",
-];
-
-/// The modules that come with Redis 8 and Valkey: a part of the name of their file, and their commands.
-const MODULES: [(&str, &str); 5] = [
-    ("json", "the commands JSON.*"),
-    ("search", "the commands FT.*"),
-    ("timeseries", "the commands TS.*"),
-    ("bloom", "the commands BF.*, CF.*, CMS.*, TOPK.* and TDIGEST.*"),
-    ("vset", "VADD, VSIM and the other commands of vector sets"),
-];
-
-/// Returns the warning about a `loadmodule` line with this file.
-pub(crate) fn missing_module(path: &str) -> String {
-    let file = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
-    let commands = MODULES
-        .iter()
-        .find(|(part, _)| file.contains(part))
-        .map_or("the commands of that module", |(_, commands)| commands);
-    format!(
-        "'loadmodule' does not load {path}, because modules are not supported: {commands} will be missing"
-    )
-}
-
-/// Prefixes of the directives of modules included in Redis 8.
-const REDIS_ONLY_PREFIXES: [&str; 4] = ["bf-", "cf-", "search-", "ts-"];
 
 /// Returns the directive `name` (in lower case); `None` if it is unknown or has a field in
 /// [`ServerConfig`](crate::ServerConfig).
@@ -163,8 +119,6 @@ pub(crate) fn other_directive(name: &str) -> Option<OtherDirective> {
         "include" => OtherDirective::Include,
         "sentinel" => OtherDirective::Sentinel,
         old if OBSOLETE.contains(&old) => OtherDirective::Obsolete,
-        other if REDIS_ONLY.contains(&other) => OtherDirective::RedisOnly,
-        other if REDIS_ONLY_PREFIXES.iter().any(|p| other.starts_with(p)) => OtherDirective::RedisOnly,
         _ => return None,
     })
 }

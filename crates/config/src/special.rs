@@ -371,6 +371,8 @@ impl Codec for Events {
             flags |= match EVENT_LETTERS.iter().position(|&l| l == letter) {
                 Some(i) => 1 << i,
                 None if letter == b'A' => EVENT_ALL,
+                // The events of Valkey's path hashes.
+                None if letter == b'p' => 0,
                 None => return Err("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.".to_owned()),
             };
         }

@@ -6,11 +6,12 @@
 //! that both can read a rewritten file. Sizes are in bytes.
 
 use crate::choice::{
-    AclPubsubDefault, AppendFsync, ClusterConfigSave, CompatibleInfo, DisklessLoad, EndpointType, LogFormat,
-    LogLevel, LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
-    RedisVersion, ReplicaReads, ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
+    AclPubsubDefault, AppendFsync, ClusterConfigSave, CompatibleInfo, Compression, DisklessLoad,
+    EndpointType, LogFormat, LogLevel, LogTimestamp, MaxmemoryPolicy, ModuleCommands, OomScoreAdj,
+    PropagationError, ProtectedAction, RdbVersionCheck, RedisVersion, ReplicaReads, ReportedVersion,
+    Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
 };
-use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
+use crate::codec::{Bool, Codec, ErrorRate, Int, Memory, MemoryOrNone, Octal, Synonyms, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
 use crate::special::{
     Bind, BufferLimits, Events, NotifyFlags, OomValues, OutputLimits, PercentOrBytes, PercentOrMemory,
@@ -215,7 +216,7 @@ directives! {
     /// File name of the snapshot in `dir`.
     "dbfilename" [] dbfilename: String = "dump.rdb".to_owned(), Text::with_default(check_file_name), Protected, Active;
     /// Whether to compress strings in snapshots.
-    "rdbcompression" [] rdbcompression: bool = true, Bool, Runtime, Active;
+    "rdbcompression" [] rdbcompression: bool = true, Synonyms(Bool, |word| matches!(word, "lzf" | "lz4" | "zstd").then_some("yes")), Runtime, Active;
     /// Whether to write and verify the checksum of snapshots.
     "rdbchecksum" [] rdbchecksum: bool = true, Bool, Startup, Active;
     /// Whether snapshots and `RESTORE` payloads of newer versions are read.
@@ -275,6 +276,8 @@ directives! {
     "repl-backlog-size" [] repl_backlog_size: u64 = 10485760, Memory::new(1, i64::MAX).at_least(16384), Runtime, Active;
     /// Seconds without replicas after which the backlog is freed; 0 keeps it.
     "repl-backlog-ttl" [] repl_backlog_ttl: u64 = 3600, Int::new(0, i64::MAX), Runtime, Active;
+    /// The strongest compression on links to replicas and to the primary. Redis has a level instead.
+    "repl-compression" [] repl_compression: Compression = Compression::No, Synonyms(Word::<Compression>::new(), |word| Some(if word.parse::<u8>().ok()? == 0 { "no" } else { "yes" })), Runtime, Active;
     /// Whether small packets to replicas may be delayed.
     "repl-disable-tcp-nodelay" [] repl_disable_tcp_nodelay: bool = false, Bool, Runtime, NoEffect;
     /// How a replica loads a snapshot received over the network.
@@ -399,7 +402,7 @@ directives! {
     /// Which address of a node clients get.
     "cluster-preferred-endpoint-type" [] cluster_preferred_endpoint_type: EndpointType = EndpointType::Ip, Word::<EndpointType>::new(), Runtime, Active;
     /// Whether this replica replaces a primary that is down only on request.
-    "cluster-replica-no-failover" ["cluster-slave-no-failover"] cluster_replica_no_failover: bool = false, Bool, Runtime, Active;
+    "cluster-replica-no-failover" ["cluster-slave-no-failover"] cluster_replica_no_failover: bool = false, Synonyms(Bool, |word| (word == "if-empty").then_some("no")), Runtime, Active;
     /// With 0, a restarted replica may replace a primary that it has not reached since.
     "cluster-replica-validity-factor" ["cluster-slave-validity-factor"] cluster_replica_validity_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the cluster is down while a slot has no working owner.
@@ -473,6 +476,18 @@ directives! {
     "stream-node-max-entries" [] stream_node_max_entries: u64 = 100, Int::new(0, i64::MAX), Runtime, Active;
     "zset-max-listpack-entries" ["zset-max-ziplist-entries"] zset_max_listpack_entries: u64 = 128, Int::new(0, i64::MAX), Runtime, Active;
     "zset-max-listpack-value" ["zset-max-ziplist-value"] zset_max_listpack_value: u64 = 64, Memory::new(0, i64::MAX), Runtime, Active;
+
+    // JSON and Bloom filters
+    /// Whether clients have the commands `JSON.*`.
+    "json-commands" [] json_commands: ModuleCommands = ModuleCommands::Auto, Word::<ModuleCommands>::new(), Runtime, Active;
+    /// Whether clients have the commands `BF.*`.
+    "bloom-commands" [] bloom_commands: ModuleCommands = ModuleCommands::Auto, Word::<ModuleCommands>::new(), Runtime, Active;
+    /// The error rate of a filter that is created by adding an item.
+    "bf-error-rate" ["bf.bloom-fp-rate"] bf_error_rate: f64 = 0.01, ErrorRate, Runtime, Active;
+    /// Its capacity.
+    "bf-initial-size" ["bf.bloom-capacity"] bf_initial_size: u64 = 100, Int::new(1, i64::MAX), Runtime, Active;
+    /// The factor by which a full filter grows; 0 for filters that do not.
+    "bf-expansion-factor" ["bf.bloom-expansion"] bf_expansion_factor: u32 = 2, Int::new(0, 32768), Runtime, Active;
 
     // Monitoring and scripts
     /// Milliseconds after which a running script is reported as busy.

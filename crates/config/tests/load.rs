@@ -43,7 +43,8 @@ fn buffer_limits_are_set_per_client_class() {
 #[test]
 fn errors_quote_line_and_number() {
     assert!(error_of("port 1\nfoo bar\n").ends_with(
-        ") ***\nIn the configuration file, at line 2\n>>> 'foo bar'\nUnknown directive or wrong number of arguments"
+        ") ***\nIn the configuration file, at line 2\n>>> 'foo bar'\nUnknown directive or wrong number of arguments. \
+        If it belongs to a later Redis or Valkey, or to a module, remove this line to start without it"
     ));
     for (line, reason) in [
         ("port 1 2", "wrong number of arguments"),
@@ -310,4 +311,12 @@ fn rewrite_overrides_included_files_once() {
 #[test]
 fn rewrite_removes_a_default_that_earlier_versions_refuse() {
     assert_eq!(rewritten(&tanist_config::ServerConfig::default(), b"replicate-users yes\n").unwrap(), b"");
+}
+
+#[test]
+fn options_of_the_bloom_module_become_directives() {
+    let config =
+        load("loadmodule /lib/redisbloom.so ERROR_RATE 0.001 INITIAL_SIZE 900").expect("fine").config;
+    assert_eq!((config.bf_error_rate, config.bf_initial_size), (0.001, 900));
+    assert!(error_of("loadmodule redisbloom.so ERROR_RATE 7").contains("line 1"));
 }

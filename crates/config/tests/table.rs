@@ -9,11 +9,19 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
     ("syslog-ident", "the program's own name"),
 ];
 
-/// Directives that Valkey does not have.
-const OWN: [&str; 25] = [
+/// Directives that Valkey 9.1 does not have.
+const OWN: [&str; 34] = [
+    "bf-error-rate",
+    "bf-expansion-factor",
+    "bf-initial-size",
+    "bf.bloom-capacity",
+    "bf.bloom-expansion",
+    "bf.bloom-fp-rate",
+    "bloom-commands",
     "cluster-silent-after",
     "compatible-info",
     "config-relative-paths",
+    "json-commands",
     "lua-memory-limit",
     "metrics-port",
     "metrics-tls",
@@ -23,6 +31,7 @@ const OWN: [&str; 25] = [
     "quorum-commit-lease",
     "quorum-commit-wait",
     "quorum-commit-witnesses",
+    "repl-compression",
     "repl-redis-version",
     "repl-throttling-enabled",
     "replica-read-timeout",
@@ -121,7 +130,9 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["always"],
         &["local"],
     ];
-    let words: [&[&str]; 17] = [
+    let words: [&[&str]; 19] = [
+        &["0.02"],
+        &["committed"],
         &["best-effort"],
         &["hostname"],
         &["iso8601"],

@@ -5,7 +5,9 @@
 use crate::entry::EntryMut;
 use crate::keyspace::Keyspace;
 use crate::store::Store;
+use tanist_collections::bloom::BloomFilter;
 use tanist_collections::{Collection, Hash, List, Mover, Set, SortedSet, Stream};
+use tanist_json::Document;
 use tanist_types::DbIndex;
 
 /// The position of a pass.
@@ -77,4 +79,6 @@ fn move_value(entry: &mut EntryMut<'_>, from: u64, mover: &mut Mover) -> Option<
         .or_else(|| entry.collection_mut::<Hash>()?.defragment(from, mover))
         .or_else(|| entry.collection_mut::<SortedSet>()?.defragment(from, mover))
         .or_else(|| entry.collection_mut::<Stream>()?.defragment(from, mover))
+        .or_else(|| entry.collection_mut::<Document>()?.defragment(from, mover))
+        .or_else(|| entry.collection_mut::<BloomFilter>()?.defragment(from, mover))
 }

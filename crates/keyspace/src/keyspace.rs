@@ -67,6 +67,21 @@ pub struct Keyspace {
     created: Option<CreatedKeys>,
     masks: Masks,
     stream_extras: StreamExtras,
+    origin: Origin,
+}
+
+/// The server from whose snapshot the data was loaded. It has probably also written the log that follows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Origin {
+    /// Valkey, or there was no snapshot.
+    #[default]
+    Other,
+    /// Tanist. The snapshot has the lineage of its log, or a restore has removed all its fields.
+    Tanist,
+    /// Redis before version 8.
+    EarlyRedis,
+    /// Redis 8 or later.
+    RecentRedis,
 }
 
 impl Keyspace {
@@ -98,6 +113,7 @@ impl Keyspace {
             created: None,
             masks: Masks::default(),
             stream_extras: StreamExtras::None,
+            origin: Origin::Other,
         }
     }
 
@@ -315,6 +331,17 @@ impl Keyspace {
         self.stream_extras
     }
 
+    /// Returns where the data came from.
+    #[must_use]
+    pub fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    /// Records where the data came from.
+    pub fn set_origin(&mut self, origin: Origin) {
+        self.origin = origin;
+    }
+
     /// Records that a stream has gained something for [`Keyspace::stream_extras`].
     pub fn note_stream_extras(&mut self, extras: StreamExtras) {
         self.stream_extras = self.stream_extras.max(extras);
@@ -337,7 +364,7 @@ impl Keyspace {
         self.dbs = other.dbs;
         // They may be those of an earlier snapshot.
         (0..self.databases()).for_each(|index| self.dbs[DbIndex(index)].snapshot_slot = None);
-        self.stream_extras = other.stream_extras;
+        (self.stream_extras, self.origin) = (other.stream_extras, other.origin);
         garbage
     }
 
@@ -346,7 +373,7 @@ impl Keyspace {
     #[must_use]
     pub fn set_aside(&mut self) -> Keyspace {
         let mut aside = self.new_like();
-        aside.stream_extras = self.stream_extras;
+        (aside.stream_extras, aside.origin) = (self.stream_extras, self.origin);
         if self.snapshot.is_none() {
             std::mem::swap(&mut self.dbs, &mut aside.dbs);
             return aside;

@@ -40,7 +40,7 @@ pub use defragment::DefragPass;
 pub use entry::{Entry, OwnedEntry};
 pub use index::{KeyHasher, KeyOrder};
 pub use key_set::{KeyList, KeySearch, KeySet};
-pub use keyspace::{Garbage, Keyspace};
+pub use keyspace::{Garbage, Keyspace, Origin};
 pub use masks::Masks;
 pub use object::{Object, Typed};
 pub use snapshot::{CollectionHead, CollectionInfo, Piece, SnapshotPart, SnapshotProgress};

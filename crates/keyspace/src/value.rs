@@ -1,8 +1,10 @@
 //! String values with Redis' encodings, and references to stored values.
 
 use bytes::Bytes;
+use tanist_collections::bloom::BloomFilter;
 pub use tanist_collections::{Encoding, parse_int};
 use tanist_collections::{Hash, List, Prefetch, Set, SortedSet, Stream, size_class};
+use tanist_json::Document;
 
 /// The longest string in bytes that Redis reports as `embstr`.
 const MAX_EMBSTR: usize = 44;
@@ -75,6 +77,10 @@ pub enum ValueRef<'a> {
     SortedSet(&'a SortedSet),
     /// A stream.
     Stream(&'a Stream),
+    /// A JSON document.
+    Document(&'a Document),
+    /// A Bloom filter.
+    BloomFilter(&'a BloomFilter),
 }
 
 impl<'a> ValueRef<'a> {
@@ -86,7 +92,7 @@ impl<'a> ValueRef<'a> {
             ValueRef::Set(set) => set.ahead(),
             ValueRef::Hash(hash) => hash.ahead(),
             ValueRef::SortedSet(set) => set.ahead(),
-            ValueRef::Str(_) | ValueRef::List(_) | ValueRef::Stream(_) => None,
+            _ => None,
         }
     }
 }

@@ -298,6 +298,7 @@ impl Node {
         let busy = self.memory.expire_more
             || self.memory.eviction.more
             || self.scripting.has_slice_to_run()
+            || self.packed_log().is_some()
             || self.clients.tracking.is_sweeping();
         if busy { Mono::ZERO } else { next }
     }
@@ -318,6 +319,9 @@ impl Node {
         self.stamp_log(now);
         let was_suspended = self.scripting.is_suspended();
         self.suspended_slice(now, outs, watch);
+        if let Some(attempt) = self.packed_log() {
+            self.take_primary_bytes(now, attempt, &[], outs);
+        }
         self.advance_set_aside(now, outs);
         // If scripts follow each other, no other moment allows a snapshot to begin.
         if was_suspended && !self.scripting.is_suspended() && !self.debug.cron_paused {

@@ -64,6 +64,11 @@ impl<'a> Cursor<'a> {
         Ok(&self.buf[range])
     }
 
+    /// Returns bytes that were consumed before.
+    pub(crate) fn earlier(&self, range: Range<usize>) -> &'a [u8] {
+        &self.buf[range]
+    }
+
     pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], Stop> {
         let mut out = [0; N];
         out.copy_from_slice(self.bytes(N)?);

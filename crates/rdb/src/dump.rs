@@ -8,8 +8,10 @@ use crate::crc::Crc64;
 use crate::cursor::{Cursor, Stop};
 use crate::encoder::Encoder;
 use crate::parts::{Part, Parts, Step, resolve};
+use crate::templates::{self, Templates};
 use crate::value::TypeCode;
 use crate::version::{NewerVersions, RdbVersion};
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// Bytes of version and checksum.
@@ -37,7 +39,7 @@ pub(crate) fn finish(out: &mut Vec<u8>, begin: usize, version: RdbVersion) {
 pub struct Payload<'a> {
     kind: TypeCode,
     version: RdbVersion,
-    body: &'a [u8],
+    body: Cow<'a, [u8]>,
     /// Number of decoded bytes of `body`.
     start: usize,
     max_string: u64,
@@ -61,6 +63,20 @@ pub(crate) fn body(payload: &[u8], newer: NewerVersions) -> Result<(&[u8], RdbVe
     Ok((body, version))
 }
 
+/// Converts the body of a compact hash to that of an ordinary one.
+fn expanded(kind: TypeCode, body: &[u8], max_string: u64) -> Result<Vec<u8>, RdbError> {
+    let mut cur = Cursor::new(&body[1..], 1, max_string);
+    let pairs = Templates::default().expand(kind, &mut cur).map_err(|stop| match stop {
+        Stop::Fail(error) => error,
+        Stop::NeedMore(_) => RdbError::Truncated(body.len() as u64),
+    })?;
+    let mut expanded = vec![TypeCode::HASH_LISTPACK.0];
+    crate::string::put_bytes(&mut expanded, pairs.as_bytes(), None);
+    // Any bytes after the value are found as usual.
+    expanded.extend_from_slice(&body[1 + cur.pos()..]);
+    Ok(expanded)
+}
+
 impl<'a> Payload<'a> {
     /// Checks version, checksum and type of a payload.
     ///
@@ -81,7 +97,10 @@ impl<'a> Payload<'a> {
     ) -> Result<Payload<'a>, RdbError> {
         let (body, version) = body(payload, newer)?;
         let truncated = RdbError::Truncated(payload.len() as u64);
-        let kind = TypeCode(*body.first().ok_or(truncated)?);
+        let (mut kind, mut body) = (TypeCode(*body.first().ok_or(truncated)?), Cow::Borrowed(body));
+        if templates::is_compact(kind) && version.has(kind) {
+            (kind, body) = (TypeCode::HASH_LISTPACK, expanded(kind, &body, max_string)?.into());
+        }
         let parts = Parts::of(kind, version, 0)?;
         Ok(Payload { kind, version, body, start: 1, max_string, parts, scratch: (Vec::new(), Vec::new()) })
     }
@@ -192,11 +211,11 @@ mod tests {
 
     #[test]
     fn errors_name_unsupported_versions_and_types() {
-        let module = [7, 0, 10, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+        let module = [6, 0, 10, 0, 0, 0, 0, 0, 0, 0, 0, 0];
         let error = restore(&module).unwrap_err();
-        assert_eq!(error.to_string(), "unsupported type module (code 7) at byte 0");
-        let newer = [0, 0, 15, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-        assert_eq!(restore(&newer), Err(RdbError::Version("15".into())));
+        assert_eq!(error.to_string(), "unsupported type module (pre-release) (code 6) at byte 0");
+        let newer = [0, 0, 18, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(restore(&newer), Err(RdbError::Version("18".into())));
     }
 
     proptest! {

@@ -1,6 +1,6 @@
 //! Turns a snapshot into the payloads that `RESTORE` takes, without decoding and encoding its collections again.
 
-use crate::{Item, Limits, RdbError, Reader, TypeCode, dump};
+use crate::{Item, Limits, Part, RdbError, Reader, TypeCode, dump};
 use tanist_types::{DbIndex, UnixMs};
 
 /// What a snapshot contains, in the form of commands' arguments.
@@ -27,8 +27,6 @@ struct Open {
     name: Vec<u8>,
     kind: TypeCode,
     expiry: Option<UnixMs>,
-    /// The position of its value in the snapshot.
-    start: u64,
 }
 
 /// Reads a snapshot that arrives in pieces. It holds one value at a time.
@@ -36,24 +34,17 @@ struct Open {
 pub struct Dumps {
     reader: Reader,
     open: Option<Open>,
-    /// The input from the position `base` on, which is not after the open collection.
-    window: Vec<u8>,
-    base: u64,
 }
 
 impl Default for Dumps {
     fn default() -> Dumps {
-        Dumps { reader: Reader::new(Limits::ANY), open: None, window: Vec::new(), base: 0 }
+        Dumps { reader: Reader::new(Limits::ANY), open: None }
     }
 }
 
 impl Dumps {
     /// Adds the next piece of the snapshot.
     pub fn feed(&mut self, bytes: &[u8]) {
-        let needed = self.open.as_ref().map_or(self.reader.position(), |open| open.start);
-        self.window.drain(..(needed - self.base) as usize);
-        self.base = needed;
-        self.window.extend_from_slice(bytes);
         self.reader.feed(bytes);
     }
 
@@ -78,13 +69,20 @@ impl Dumps {
                     return Ok(Some(Dumped::Key { name: key.to_vec(), payload, expiry }));
                 }
                 Item::Begin { key, kind, expiry, .. } => {
-                    let name = key.to_vec();
-                    self.open = Some(Open { name, kind, expiry, start: self.reader.position() });
+                    self.open = Some(Open { name: key.to_vec(), kind, expiry });
+                    self.reader.hold();
+                }
+                // The bytes of a compact hash refer to a template, which a payload lacks.
+                Item::Part(Part::Blob(pairs)) => {
+                    let packed_hash = self.open.take_if(|open| open.kind == TypeCode::HASH_LISTPACK);
+                    let Some(Open { name, kind, expiry }) = packed_hash else { continue };
+                    dump(kind, false, &mut payload, |out| out.bytes(pairs));
+                    self.reader.take_held();
+                    return Ok(Some(Dumped::Key { name, payload, expiry }));
                 }
                 Item::Complete => {
-                    let Some(Open { name, kind, expiry, start }) = self.open.take() else { continue };
-                    let [from, to] = [start, self.reader.position()].map(|at| (at - self.base) as usize);
-                    dump(kind, false, &mut payload, |out| out.raw(&self.window[from..to]));
+                    let Some(Open { name, kind, expiry }) = self.open.take() else { continue };
+                    dump(kind, false, &mut payload, |out| out.raw(self.reader.take_held()));
                     return Ok(Some(Dumped::Key { name, payload, expiry }));
                 }
                 Item::Aux { .. }

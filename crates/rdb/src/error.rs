@@ -9,7 +9,7 @@ pub enum RdbError {
     #[error("not an RDB snapshot: it begins with {0:?}")]
     BadMagic(String),
     /// The version is not supported.
-    #[error("RDB version {0} is not supported (readable: REDIS 1 to 14 and VALKEY 80)")]
+    #[error("RDB version {0} is not supported (readable: REDIS 1 to 17, VALKEY 80 and 81)")]
     Version(String),
     /// A type that is known but not supported.
     #[error("unsupported type {kind} (code {}) at byte {at}", kind.0)]
@@ -19,9 +19,20 @@ pub enum RdbError {
         /// Where its value starts.
         at: u64,
     },
+    /// A type or a property of a key that Tanist lacks.
+    #[error("{name} at byte {at}: that is not supported, and without it data would be lost")]
+    Unsupported {
+        /// Its name.
+        name: &'static str,
+        /// Where its key starts.
+        at: u64,
+    },
+    /// The compression of the whole snapshot is invalid.
+    #[error(transparent)]
+    Frame(#[from] crate::BadFrame),
     /// Data of a module, which cannot be loaded.
     #[error(
-        "data of the module type '{name}' at byte {at}: modules are not supported, and without it data would be lost"
+        "data of the module type '{name}' at byte {at}: that module is not supported, and without it data would be lost"
     )]
     Module {
         /// The name of the module's type.

@@ -9,10 +9,12 @@
 //! - A reader that has failed stays failed and never resumes within an item.
 //! - Strings and numbers are encoded as Redis encodes them, so equal values have equal bytes.
 //!
-//! Source: snapshots of Redis 7.0 to 8.8 and Valkey 9.1; `rdb.h` names the opcodes.
+//! Source: snapshots of Redis 7.0 to 8.8 and Valkey 9.1; `rdb.h` names the opcodes. What Redis 8.10, Redis 8.12 and Valkey 9.2
+//! have added follows their documentation.
 
 #![forbid(unsafe_code)]
 
+mod compression;
 mod crc;
 mod cursor;
 mod dump;
@@ -23,15 +25,18 @@ mod functions;
 mod legacy;
 mod length;
 mod lzf;
+mod module;
 mod parts;
 mod reader;
 mod stream;
 mod string;
+mod templates;
 mod unsupported;
 mod value;
 mod version;
 mod writer;
 
+pub use compression::{BadFrame, Codec, Content, Packer, Unpacker, is_packed};
 pub use crc::Crc64;
 pub use dump::{Payload, dump};
 pub use dumps::{Dumped, Dumps};
@@ -40,6 +45,7 @@ pub use error::RdbError;
 pub use functions::{dump_functions, restore_functions};
 pub use legacy::{BadEncoding, Ziplist, Zipmap};
 pub use lzf::Compressor;
+pub use module::{ModuleType, ModuleValue};
 pub use parts::Part;
 pub use reader::{Item, Limits, Reader};
 pub use stream::{ProducerCounts, ProducerLimits, StreamInfo, StreamPast};
@@ -49,6 +55,10 @@ pub use writer::{Aux, Writer};
 
 /// Codes of everything that is not a value.
 mod opcode {
+    /// Redis 8.12: the next key is protected from eviction.
+    pub(crate) const BLESS: u8 = 0xf1;
+    /// Redis 8.10: the field names of compact hashes.
+    pub(crate) const TEMPLATE: u8 = 0xf2;
     pub(crate) const KEY_METADATA: u8 = 0xf3;
     pub(crate) const SLOT_INFO: u8 = 0xf4;
     pub(crate) const FUNCTION2: u8 = 0xf5;

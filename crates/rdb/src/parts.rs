@@ -1,9 +1,10 @@
 //! Decodes collections part by part, so that a serialized value is never in memory as a whole.
 
 use crate::cursor::{Cursor, Stop};
+use crate::module::{self, ModuleType, ModuleValue};
 use crate::stream::{ProducerCounts, ProducerLimits, StreamInfo, StreamParts};
 use crate::string::{self, Text};
-use crate::unsupported::{ModuleValue, array_length, skip_array_element, skip_module_value};
+use crate::unsupported::Foreign;
 use crate::value::{Str, TypeCode};
 use crate::{RdbError, RdbVersion};
 use std::ops::Range;
@@ -45,6 +46,10 @@ pub enum Part<'a> {
     Produced(Str<'a>, (u64, u64)),
     /// The last part of a stream with producers.
     ProducerCounts(ProducerCounts),
+    /// The first part of a module's value.
+    ModuleType(ModuleType),
+    /// Any further one.
+    Module(ModuleValue<Str<'a>>),
 }
 
 /// A part that refers to its bytes by position; see [`resolve`].
@@ -65,6 +70,8 @@ pub(crate) enum FoundPart {
     Producer(Text),
     Produced(Text, (u64, u64)),
     ProducerCounts(ProducerCounts),
+    ModuleType(ModuleType),
+    Module(ModuleValue<Text>),
 }
 
 /// Result of decoding one step of a value.
@@ -86,9 +93,9 @@ enum Layout {
     WithMinExpiry(Shape),
     /// Nodes, metadata and groups.
     Stream(StreamParts),
-    /// The elements of an array, which are skipped.
-    Array,
-    /// The values of a module up to their end mark, which are skipped.
+    /// A beginning and elements, which are skipped.
+    Skipped(Foreign),
+    /// The type of a module, then its values up to their end mark.
     Module,
 }
 
@@ -137,6 +144,7 @@ impl Layout {
             TypeCode::STREAM_LISTPACKS_3 => Layout::Stream(StreamParts::of_version(3)),
             TypeCode::STREAM_LISTPACKS_4 => Layout::Stream(StreamParts::of_version(4)),
             TypeCode::STREAM_LISTPACKS_5 => Layout::Stream(StreamParts::of_version(5)),
+            TypeCode::MODULE_2 => Layout::Module,
             _ => return None,
         })
     }
@@ -160,7 +168,11 @@ pub(crate) struct Parts {
 impl Parts {
     /// Starts at the beginning of a value, whose type code is at the position `at`.
     pub(crate) fn of(kind: TypeCode, version: RdbVersion, at: u64) -> Result<Parts, RdbError> {
-        let is_known = kind.name().is_some() && !(version.is_newer() && version.reuses(kind));
+        if let Some(foreign) = Foreign::of(kind, version) {
+            return Err(RdbError::Unsupported { name: foreign.name(), at });
+        }
+        let is_known = kind.name().is_some()
+            && !(version > RdbVersion::V14 && version != RdbVersion::VALKEY80 && version.reuses(kind));
         match Layout::of(kind) {
             _ if !is_known => Err(RdbError::UnknownCode { code: kind.0, at }),
             None => Err(RdbError::UnsupportedType { kind, at }),
@@ -168,10 +180,15 @@ impl Parts {
         }
     }
 
-    /// Skips an array.
-    pub(crate) const ARRAY: Parts = Parts { layout: Layout::Array, left: None, min_expiry: 0 };
-    /// Skips the values of a module.
-    pub(crate) const MODULE: Parts = Parts { layout: Layout::Module, left: None, min_expiry: 0 };
+    /// Continues after the type of a module.
+    pub(crate) const MODULE_VALUES: Parts = Parts { layout: Layout::Module, left: Some(1), min_expiry: 0 };
+    /// Reads nothing.
+    pub(crate) const NONE: Parts = Parts { layout: Layout::Module, left: Some(0), min_expiry: 0 };
+
+    /// Skips a value.
+    pub(crate) const fn skipping(foreign: Foreign) -> Parts {
+        Parts { layout: Layout::Skipped(foreign), left: None, min_expiry: 0 }
+    }
 
     /// Whether all parts have been read.
     pub(crate) fn is_complete(&self) -> bool {
@@ -191,17 +208,26 @@ impl Parts {
             return stream.step(cur, (first, second));
         }
         let (shape, left) = match (self.layout, self.left) {
-            (Layout::Stream(_), _) | (Layout::Array | Layout::Module, Some(0)) => return Ok(Step::End),
-            (Layout::Array, left) => {
+            (Layout::Stream(_), _) | (Layout::Skipped(_) | Layout::Module, Some(0)) => return Ok(Step::End),
+            (Layout::Skipped(foreign), left) => {
                 self.left = Some(match left {
-                    None => array_length(cur)?,
-                    Some(left) => skip_array_element(cur, first).map(|()| left - 1)?,
+                    None => foreign.skip_head(cur, first)?,
+                    Some(left) => foreign.skip_element(cur, first).map(|()| left - 1)?,
                 });
                 return Ok(Step::Nothing);
             }
-            (Layout::Module, _) => {
-                self.left = (skip_module_value(cur, first)? == ModuleValue::End).then_some(0);
-                return Ok(Step::Nothing);
+            (Layout::Module, None) => {
+                let (at, kind) = (cur.at(), ModuleType(cur.number()?));
+                if !kind.is_supported() {
+                    return Err(RdbError::Module { name: kind.name(), at }.into());
+                }
+                self.left = Some(1);
+                return Ok(Step::Part(FoundPart::ModuleType(kind)));
+            }
+            (Layout::Module, Some(_)) => {
+                let value = module::get(cur, first)?;
+                self.left = Some(value.is_some().into());
+                return Ok(value.map_or(Step::Nothing, |value| Step::Part(FoundPart::Module(value))));
             }
             (Layout::Whole(shape), left) => (shape, left.unwrap_or(1)),
             (Layout::Counted(shape) | Layout::WithMinExpiry(shape), Some(left)) => (shape, left),
@@ -310,6 +336,12 @@ pub(crate) fn resolve<'a>(
         FoundPart::Expiring(field, value, expiry) => {
             Part::Expiring(text(field, first), text(value, second), *expiry)
         }
+        FoundPart::ModuleType(kind) => Part::ModuleType(*kind),
+        FoundPart::Module(value) => Part::Module(match value {
+            ModuleValue::Integer(n) => ModuleValue::Integer(*n),
+            ModuleValue::Double(x) => ModuleValue::Double(*x),
+            ModuleValue::String(string) => ModuleValue::String(text(string, first)),
+        }),
         FoundPart::Scored(member, score) => Part::Scored(text(member, first), *score),
     }
 }

@@ -4,12 +4,15 @@
 //! parsed again for each small piece. Between items only unread bytes are kept.
 
 use crate::RdbError;
+use crate::compression::Unpacker;
 use crate::crc::Crc64;
 use crate::cursor::{Cursor, Stop};
+use crate::module::ModuleType;
 use crate::opcode;
 use crate::parts::{FoundPart, Part, Parts, Step, resolve};
 use crate::string::{self, Text};
-use crate::unsupported::{module_name, module_with_data, rejected};
+use crate::templates::{self, Templates};
+use crate::unsupported::{Foreign, module_with_data};
 use crate::value::{Attributes, Str, TypeCode};
 use crate::version::{NewerVersions, RdbVersion};
 use std::ops::Range;
@@ -85,7 +88,7 @@ pub enum Item<'a> {
         /// Its logarithmic access counter (written under an LFU policy).
         freq: Option<u8>,
     },
-    /// An array or data of a module. It is skipped, and [`Item::Complete`] follows.
+    /// Something that Tanist lacks. [`Item::Complete`] follows, after any parts of a module.
     Unsupported {
         /// The name of its type.
         name: String,
@@ -106,7 +109,11 @@ enum State {
     Magic,
     Item,
     Value(Parts),
+    /// The listpack of a compact hash, which is in the scratch buffer.
+    Expanded,
     Checksum,
+    /// The end of the compression, which has a checksum of its own.
+    FrameEnd,
     Done,
     Failed(RdbError),
 }
@@ -120,7 +127,7 @@ enum Found {
     SelectDb(DbIndex),
     ResizeDb(u64, u64),
     Str(Text, Text, Attributes),
-    Begin(Text, TypeCode, Parts, Attributes),
+    Begin(Text, TypeCode, State, Attributes),
     Unsupported(String, bool, Parts),
     Part(FoundPart),
     Complete,
@@ -130,6 +137,8 @@ enum Found {
 /// Decodes a snapshot incrementally.
 #[derive(Debug)]
 pub struct Reader {
+    unpacker: Unpacker,
+    /// Input after any decompression.
     buf: Vec<u8>,
     /// Number of parsed bytes of `buf`.
     start: usize,
@@ -137,6 +146,9 @@ pub struct Reader {
     hashed: usize,
     /// The stream offset of `buf[0]`.
     base: u64,
+    /// The stream offset from which parsed bytes are kept.
+    held_from: Option<u64>,
+    templates: Templates,
     /// Minimum number of unparsed bytes needed to continue.
     need: usize,
     crc: Crc64,
@@ -155,10 +167,13 @@ impl Reader {
     #[must_use]
     pub fn new(limits: Limits) -> Reader {
         Reader {
+            unpacker: Unpacker::default(),
             buf: Vec::new(),
             start: 0,
             hashed: 0,
             base: 0,
+            held_from: None,
+            templates: Templates::default(),
             need: RdbVersion::MAGIC_LEN,
             crc: Crc64::new(),
             version: None,
@@ -175,7 +190,7 @@ impl Reader {
     /// Adds the next piece of the snapshot. Bytes after its end are available from [`rest`](Reader::rest).
     pub fn feed(&mut self, bytes: &[u8]) {
         self.drop_parsed();
-        self.buf.extend_from_slice(bytes);
+        self.buf.extend_from_slice(&self.unpacker.feed(bytes));
     }
 
     /// Returns the next item, or `None` if more bytes are needed or the snapshot has ended.
@@ -184,16 +199,20 @@ impl Reader {
     /// If the snapshot is rejected. All later calls return the same error.
     pub fn next_item(&mut self) -> Result<Option<Item<'_>>, RdbError> {
         loop {
-            if self.done()
-                || (self.buf.len() - self.start < self.need && !self.failed() && !self.at_end_of_value())
-            {
+            if self.done() {
+                return Ok(None);
+            }
+            if self.buf.len() - self.start < self.need && !self.failed() && !self.at_end_of_value() {
+                if self.unpack()? {
+                    continue;
+                }
                 return Ok(None);
             }
             let (found, used) = match self.step() {
                 Ok(found) => found,
                 Err(Stop::NeedMore(need)) => {
                     self.need = need;
-                    return Ok(None);
+                    continue;
                 }
                 Err(Stop::Fail(e)) => {
                     self.state = State::Failed(e.clone());
@@ -220,7 +239,7 @@ impl Reader {
         self.newer = newer;
     }
 
-    /// Returns arrays and the data of modules as [`Item::Unsupported`] from now on, instead of failing.
+    /// Returns the types that Tanist lacks as [`Item::Unsupported`] from now on, instead of failing.
     pub fn skip_unsupported(&mut self) {
         self.skips_unsupported = true;
     }
@@ -231,16 +250,27 @@ impl Reader {
         self.version
     }
 
-    /// The number of bytes parsed so far.
+    /// The number of input bytes used so far.
     #[must_use]
     pub fn position(&self) -> u64 {
-        self.base + self.start as u64
+        self.unpacker.position().unwrap_or(self.base + self.start as u64)
+    }
+
+    /// Keeps the bytes that are parsed from now on, for [`Reader::take_held`].
+    pub(crate) fn hold(&mut self) {
+        self.held_from = Some(self.base + self.start as u64);
+    }
+
+    /// Returns those bytes, and keeps no further ones.
+    pub(crate) fn take_held(&mut self) -> &[u8] {
+        let from = self.held_from.take().map_or(self.start, |from| (from - self.base) as usize);
+        &self.buf[from..self.start]
     }
 
     /// Bytes not parsed yet; after the end, those that follow the snapshot.
     #[must_use]
     pub fn rest(&self) -> &[u8] {
-        &self.buf[self.start..]
+        self.unpacker.rest().unwrap_or(&self.buf[self.start..])
     }
 
     /// Checks that the snapshot is complete; call it at the end of the input.
@@ -251,13 +281,26 @@ impl Reader {
         match &self.state {
             State::Done => Ok(()),
             State::Failed(e) => Err(e.clone()),
-            _ => Err(RdbError::Truncated(self.base + self.buf.len() as u64)),
+            _ => Err(RdbError::Truncated(self.position() + self.rest().len() as u64)),
         }
     }
 
     /// Whether the next step only ends the value and needs no bytes.
     fn at_end_of_value(&self) -> bool {
         matches!(self.state, State::Value(parts) if parts.is_complete())
+            || self.state == State::FrameEnd && self.unpacker.is_complete()
+    }
+
+    /// Decompresses more input. Returns whether there was enough for that.
+    fn unpack(&mut self) -> Result<bool, RdbError> {
+        if self.unpacker.position().is_none() {
+            return Ok(false);
+        }
+        self.drop_parsed();
+        self.unpacker.unpack(&mut self.buf).map_err(|error| {
+            self.state = State::Failed(error.into());
+            error.into()
+        })
     }
 
     fn failed(&self) -> bool {
@@ -266,11 +309,12 @@ impl Reader {
 
     fn drop_parsed(&mut self) {
         self.hash_parsed();
-        if self.start > 0 {
-            self.base += self.start as u64;
-            self.buf.drain(..self.start);
-            self.start = 0;
-            self.hashed = 0;
+        let dropped = self.held_from.map_or(self.start, |from| (from - self.base) as usize);
+        if dropped > 0 {
+            self.base += dropped as u64;
+            self.buf.drain(..dropped);
+            self.start -= dropped;
+            self.hashed = self.start;
         }
         // Frees the memory of a single large value instead of keeping it for the rest of the load.
         if self.buf.capacity() > MAX_KEPT_CAPACITY && self.buf.len() < MAX_KEPT_CAPACITY / 2 {
@@ -302,14 +346,17 @@ impl Reader {
                     &mut cur,
                     &mut attributes,
                     &mut scratch,
+                    &mut self.templates,
                     self.limits,
                     (version, self.skips_unsupported),
                 )?;
                 let used = cur.pos();
                 let is_attribute = matches!(found, Found::Nothing);
                 self.attributes = if is_attribute { attributes } else { Attributes::default() };
-                if let Found::Begin(_, _, parts, _) | Found::Unsupported(_, _, parts) = &found {
-                    self.state = State::Value(*parts);
+                match &found {
+                    Found::Begin(_, _, state, _) => self.state = state.clone(),
+                    Found::Unsupported(_, _, parts) => self.state = State::Value(*parts),
+                    _ => {}
                 }
                 if !matches!(found, Found::End) {
                     return Ok((found, used));
@@ -333,6 +380,17 @@ impl Reader {
                 self.state = state;
                 Ok((found, used))
             }
+            State::Expanded => {
+                // A part takes its first string from the other buffer.
+                std::mem::swap(&mut self.key, &mut self.value);
+                self.state = State::Value(Parts::NONE);
+                Ok((Found::Part(FoundPart::Blob(Text::Scratch)), 0))
+            }
+            State::FrameEnd if self.start < self.buf.len() => Err(cur.corrupt("bytes after the end")),
+            State::FrameEnd => {
+                self.state = State::Done;
+                Ok((Found::End, 0))
+            }
             State::Checksum => {
                 let stored = u64::from_le_bytes(cur.array()?);
                 let used = cur.pos();
@@ -340,6 +398,10 @@ impl Reader {
                 let computed = self.crc.value();
                 if self.limits.checksum && stored != 0 && stored != computed {
                     return Err(RdbError::Checksum { stored, computed }.into());
+                }
+                if self.unpacker.position().is_some() {
+                    self.state = State::FrameEnd;
+                    return Ok((Found::Nothing, used));
                 }
                 self.state = State::Done;
                 Ok((Found::End, used))
@@ -405,11 +467,17 @@ fn parse_item(
     cur: &mut Cursor<'_>,
     attributes: &mut Attributes,
     (key_scratch, value_scratch): &mut (&mut Vec<u8>, &mut Vec<u8>),
+    templates: &mut Templates,
     limits: Limits,
     (version, skips_unsupported): (RdbVersion, bool),
 ) -> Result<Found, Stop> {
     let at = cur.at();
     let code = cur.byte()?;
+    let unsupported = |name: &'static str, parts: Parts| match skips_unsupported {
+        true => Ok(Found::Unsupported(name.to_owned(), true, parts)),
+        false => Err(RdbError::Unsupported { name, at }.into()),
+    };
+    let is_redis_since = |first: RdbVersion| version >= first && !version.is_valkey();
     match code {
         opcode::EOF => return Ok(Found::End),
         opcode::EXPIRE_MS => attributes.expiry = Some(UnixMs(i64::from_le_bytes(cur.array()?))),
@@ -433,12 +501,16 @@ fn parse_item(
         opcode::AUX => return Ok(Found::Aux(key(cur, key_scratch)?, string::get(cur, value_scratch)?)),
         opcode::FUNCTION2 => return Ok(Found::Function(string::get(cur, value_scratch)?)),
         opcode::MODULE_AUX => match module_with_data(cur, value_scratch)? {
-            Some(id) if skips_unsupported => {
-                return Ok(Found::Unsupported(module_name(id), false, Parts::MODULE));
+            Some(module) if skips_unsupported => {
+                return Ok(Found::Unsupported(module.name(), false, Parts::MODULE_VALUES));
             }
-            Some(id) => return Err(rejected(id, at)),
+            Some(module) => return Err(RdbError::Module { name: module.name(), at }.into()),
             None => {}
         },
+        opcode::TEMPLATE if is_redis_since(RdbVersion::V15) => templates.define(cur)?,
+        opcode::BLESS if is_redis_since(RdbVersion::V16) => {
+            return unsupported("protection from eviction (BLESS)", Parts::NONE);
+        }
         opcode::KEY_METADATA if version.has(TypeCode::STREAM_LISTPACKS_4) => {
             return Err(RdbError::KeyMetadata(at).into());
         }
@@ -449,19 +521,28 @@ fn parse_item(
                 return Ok(Found::Str(key(cur, key_scratch)?, string::get(cur, value_scratch)?, *attributes));
             }
             if matches!(kind, TypeCode::MODULE | TypeCode::MODULE_2) {
-                key(cur, key_scratch)?;
-                let id = cur.number()?;
-                return match skips_unsupported && kind == TypeCode::MODULE_2 {
-                    true => Ok(Found::Unsupported(module_name(id), true, Parts::MODULE)),
-                    false => Err(rejected(id, at)),
-                };
+                let mut ahead = *cur;
+                key(&mut ahead, key_scratch)?;
+                let module = ModuleType(ahead.number()?);
+                if kind == TypeCode::MODULE || !module.is_supported() {
+                    *cur = ahead;
+                    return match skips_unsupported && kind == TypeCode::MODULE_2 {
+                        true => Ok(Found::Unsupported(module.name(), true, Parts::MODULE_VALUES)),
+                        false => Err(RdbError::Module { name: module.name(), at }.into()),
+                    };
+                }
             }
-            if kind == TypeCode::ARRAY && skips_unsupported && version.has(kind) {
+            if let Some(foreign) = Foreign::of(kind, version) {
                 key(cur, key_scratch)?;
-                return Ok(Found::Unsupported(kind.to_string(), true, Parts::ARRAY));
+                return unsupported(foreign.name(), Parts::skipping(foreign));
+            }
+            if templates::is_compact(kind) && version.has(kind) {
+                let key = key(cur, key_scratch)?;
+                templates.expand(kind, cur)?.as_bytes().clone_into(value_scratch);
+                return Ok(Found::Begin(key, TypeCode::HASH_LISTPACK, State::Expanded, *attributes));
             }
             let parts = Parts::of(kind, version, at)?;
-            return Ok(Found::Begin(key(cur, key_scratch)?, kind, parts, *attributes));
+            return Ok(Found::Begin(key(cur, key_scratch)?, kind, State::Value(parts), *attributes));
         }
     }
     Ok(Found::Nothing)

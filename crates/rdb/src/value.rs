@@ -101,6 +101,14 @@ impl TypeCode {
     pub const STREAM_LISTPACKS_5: TypeCode = TypeCode(27);
     /// A sparse array (Redis 8.8).
     pub const ARRAY: TypeCode = TypeCode(28);
+    /// A compact hash of a payload: its names, then a listpack of its values (Redis 8.10).
+    pub const HASH_NAMED_LISTPACK: TypeCode = TypeCode(29);
+    /// A compact hash of a file: a listpack of a template's id and the values.
+    pub const HASH_TEMPLATE_LISTPACK: TypeCode = TypeCode(30);
+    /// A compact hash of a payload: its names, then each value.
+    pub const HASH_NAMED: TypeCode = TypeCode(31);
+    /// A compact hash of a file: a template's id, then each value.
+    pub const HASH_TEMPLATE: TypeCode = TypeCode(32);
 
     /// The oldest version that can hold the type.
     #[must_use]
@@ -111,6 +119,7 @@ impl TypeCode {
             23..=25 => RdbVersion::V12,
             26 => RdbVersion::V13,
             27 | 28 => RdbVersion::V14,
+            29..=32 => RdbVersion::V15,
             _ => RdbVersion::V10,
         }
     }
@@ -147,6 +156,7 @@ impl TypeCode {
             26 => "stream (listpacks 4)",
             27 => "stream (listpacks 5)",
             28 => "array",
+            29..=32 => "hash (template)",
             _ => return None,
         })
     }

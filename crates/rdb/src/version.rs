@@ -35,10 +35,16 @@ impl RdbVersion {
     pub const V12: RdbVersion = RdbVersion(12);
     /// Redis 8.6.
     pub const V13: RdbVersion = RdbVersion(13);
-    /// Redis 8.8; the newest supported `REDIS` version.
+    /// Redis 8.8; the newest `REDIS` version that is written.
     pub const V14: RdbVersion = RdbVersion(14);
+    /// Redis 8.10.
+    pub const V15: RdbVersion = RdbVersion(15);
+    /// The development of Redis 8.12, whose release has version 17.
+    pub const V16: RdbVersion = RdbVersion(16);
     /// Valkey 9, which has its own magic.
     pub const VALKEY80: RdbVersion = RdbVersion(80);
+    /// Valkey 9.2.
+    pub const VALKEY81: RdbVersion = RdbVersion(81);
 
     /// The version number.
     #[must_use]
@@ -54,11 +60,11 @@ impl RdbVersion {
     /// Whether it is later than the supported versions of its product.
     #[must_use]
     pub fn is_newer(self) -> bool {
-        self > RdbVersion::V14 && self != RdbVersion::VALKEY80
+        !matches!(self.0, 0..=17 | 80 | 81)
     }
 
     /// Whether it is one of Valkey's own, which continue from version 11.
-    fn is_valkey(self) -> bool {
+    pub(crate) fn is_valkey(self) -> bool {
         self >= RdbVersion::VALKEY80
     }
 
@@ -76,7 +82,7 @@ impl RdbVersion {
     /// The first nine bytes of a snapshot of this version.
     #[must_use]
     pub fn magic(self) -> [u8; 9] {
-        let mut out = if self == RdbVersion::VALKEY80 { *b"VALKEY000" } else { *b"REDIS0000" };
+        let mut out = if self.is_valkey() { *b"VALKEY000" } else { *b"REDIS0000" };
         let mut rest = self.0;
         for digit in out.iter_mut().rev().take(3) {
             *digit = b'0' + (rest % 10) as u8;
@@ -108,7 +114,7 @@ mod tests {
 
     #[test]
     fn magic_is_parsed_back() {
-        for v in [RdbVersion::V10, RdbVersion::V12, RdbVersion::V14, RdbVersion::VALKEY80] {
+        for v in [RdbVersion::V10, RdbVersion::V12, RdbVersion::V16, RdbVersion::VALKEY81] {
             assert_eq!(RdbVersion::parse(&v.magic(), NewerVersions::Refused), Ok(v));
         }
         assert_eq!(RdbVersion::V11.magic(), *b"REDIS0011");
@@ -117,7 +123,7 @@ mod tests {
 
     #[test]
     fn unsupported_versions_are_rejected() {
-        for bad in [b"REDIS0015", b"REDIS0000", b"REDIS0080", b"VALKEY011", b"REDIS9999", b"VALKEY999"] {
+        for bad in [b"REDIS0018", b"REDIS0000", b"REDIS0080", b"VALKEY011", b"REDIS9999", b"VALKEY999"] {
             assert!(
                 matches!(RdbVersion::parse(bad, NewerVersions::Refused), Err(RdbError::Version(_))),
                 "{bad:?}"

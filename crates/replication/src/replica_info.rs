@@ -8,6 +8,7 @@ use crate::wire::Ack;
 use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
 use tanist_protocol::Removals;
+use tanist_rdb::Codec;
 use tanist_recovery::copy::Preconditions;
 use tanist_resp::Args;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
@@ -86,6 +87,8 @@ pub struct ReplicaInfo {
     pub has_priority_zero: bool,
     /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
     pub reads_redis_8: bool,
+    /// The strongest compression that it accepts, which includes the weaker ones.
+    pub compression: Option<Codec>,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
@@ -150,6 +153,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         .into_iter()
         .chain(h.offers_tail().then_some("difference"))
         .chain(h.has_priority_zero.then_some("priority-zero"))
+        .chain(Codec::ALL.into_iter().filter(|codec| Some(*codec) <= h.compression).map(Codec::name))
     {
         capabilities.extend(["capa".to_owned(), name.to_owned()]);
     }
@@ -259,6 +263,8 @@ impl ReplicaInfo {
             b"difference" => self.tail = Tail::Offered,
             b"priority-zero" => self.has_priority_zero = true,
             b"witnesses" => self.reads_witnesses = true,
+            b"lz4" => self.compression = self.compression.max(Some(Codec::Lz4)),
+            b"zstd" => self.compression = Some(Codec::Zstd),
             _ => {}
         }
     }
@@ -420,6 +426,7 @@ mod tests {
             consistency: crate::Consistency::Exact,
             removals: Default::default(),
             observer: None,
+            compression: Some(Codec::Zstd),
             has_priority_zero: true,
             user: String::new(),
             password: String::new(),
@@ -445,6 +452,7 @@ mod tests {
         }
         assert!(info.eof && info.psync2 && info.tanist && info.restores && info.has_priority_zero);
         assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
+        assert_eq!(info.compression, sent.compression);
         assert_eq!(info.preconditions.kept_epoch, sent.preconditions.kept_epoch);
         assert_eq!(
             (info.id, info.epochs, info.preconditions.group_of),

@@ -14,6 +14,7 @@ use crate::reserve::ResyncStage;
 use crate::transfer::Transfer;
 use crate::wait_rule::Acked;
 use crate::wire::Ack;
+use tanist_rdb::{Codec, Content, Packer};
 use tanist_types::{LogPos, Mono};
 
 /// Identifies a link during its lifetime; the node uses its session numbers.
@@ -87,6 +88,12 @@ pub struct ReplicaLink {
     pub(crate) committed: LogPos,
     /// Set while its acknowledgements have requests for reads.
     pub(crate) reader: Option<Reader>,
+    /// The strongest compression that both sides allowed at its `PSYNC`.
+    pub compression: Option<Codec>,
+    /// The open frame of its snapshot or its log.
+    packer: Option<Packer>,
+    /// How many bytes fewer it was sent because of that.
+    pub(crate) saved_bytes: isize,
 }
 
 /// Why a link has to be closed.
@@ -151,6 +158,9 @@ impl ReplicaLink {
             successor: None,
             committed: LogPos::ZERO,
             reader: None,
+            compression: None,
+            packer: None,
+            saved_bytes: 0,
         }
     }
 
@@ -311,11 +321,13 @@ impl ReplicaLink {
             State::Online { cursor } => {
                 let end = self.visible_end(self.notice_due_at().unwrap_or(backlog.end()));
                 let max = max.min(usize::try_from(end.0.saturating_sub(cursor.0)).unwrap_or(usize::MAX));
+                let start = out.len();
                 let cursor = backlog.read(cursor, max, out).ok_or(Fault::Overrun)?;
                 self.state = State::Online { cursor };
                 if let Some(reader) = &mut self.reader {
                     reader.put_notice(cursor, backlog.end(), out);
                 }
+                self.compress(Content::Log, out, start, false);
             }
             State::SnapshotHead { framing } => {
                 let Some(transfer) = transfer else { return Ok(()) };
@@ -353,7 +365,12 @@ impl ReplicaLink {
         out: &mut Vec<u8>,
     ) -> Result<(), Fault> {
         let State::SnapshotBody { framing, cursor, progress } = self.state else { return Ok(()) };
+        let start = out.len();
         let next = transfer.read(cursor, max, out).ok_or(Fault::Overrun)?;
+        // A length has been sent for the plain bytes.
+        if framing == Framing::EndMark {
+            self.compress(Content::Snapshot, out, start, transfer.len() == Some(next.0));
+        }
         let progress = if next > cursor { now } else { progress };
         self.state = State::SnapshotBody { framing, cursor: next, progress };
         match framing {
@@ -369,6 +386,16 @@ impl ReplicaLink {
             Framing::Length => self.end_snapshot(framing, now),
         }
         Ok(())
+    }
+
+    /// Compresses the bytes of `out` from the index `start` on, if the link has a compression.
+    #[inline]
+    fn compress(&mut self, content: Content, out: &mut Vec<u8>, start: usize, is_last: bool) {
+        let Some(codec) = self.compression else { return };
+        let plain = out.len();
+        self.packer.get_or_insert_with(|| Packer::new(codec, content)).pack(out, start, is_last);
+        self.saved_bytes += plain.cast_signed() - out.len().cast_signed();
+        self.packer.take_if(|_| is_last);
     }
 
     fn end_snapshot(&mut self, framing: Framing, now: Mono) {

@@ -15,6 +15,7 @@ use crate::wait_rule::Acked;
 use crate::wire::{self, Ack, PrimaryState, PsyncRequest};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tanist_rdb::Codec;
 use tanist_types::{LogPos, Mono, NodeId};
 
 /// Settings of the primary's side.
@@ -35,6 +36,8 @@ pub struct ReplicasConfig {
     pub throttle_from: Option<u64>,
     /// The bytes that full resyncs may use beyond `maxmemory`; `None` without that limit.
     pub reserve: Option<u64>,
+    /// The strongest compression that `repl-compression` allows.
+    pub compression: Option<Codec>,
 }
 
 /// Limits of the pending data of one replica, in bytes; zero for unlimited.
@@ -58,6 +61,7 @@ impl Default for ReplicasConfig {
             limit: WaitingLimit::default(),
             throttle_from: None,
             reserve: None,
+            compression: None,
         }
     }
 }
@@ -228,6 +232,7 @@ impl Replicas {
         let Served { epoch, sender, node, identity, lineage, backlog, .. } = log;
         self.supersede_links_before(id);
         let link = self.links.entry(id).or_insert_with(|| ReplicaLink::new(String::new(), now));
+        link.compression = link.info.compression.min(self.config.compression);
         self.has_had_observer |= link.info.observer.is_some();
         // R1: a replica that has promised a higher epoch must not follow this node.
         if let Some((promised, _)) = link.info.epochs
@@ -418,7 +423,14 @@ impl Replicas {
         }
     }
 
-    /// Appends the next bytes for link `id`, up to about `max`.
+    /// Returns the links that would get another compression if they connected now.
+    pub fn with_outdated_compression(&self) -> impl Iterator<Item = LinkId> {
+        let is_outdated =
+            |link: &ReplicaLink| link.compression != link.info.compression.min(self.config.compression);
+        self.readers().filter(move |(_, link)| is_outdated(link)).map(|(id, _)| id)
+    }
+
+    /// Appends the next bytes for link `id`, up to about `max`. Returns their number before any compression.
     ///
     /// # Errors
     /// If they were dropped, or the link is too slow. The caller closes the link.
@@ -429,15 +441,17 @@ impl Replicas {
         max: usize,
         now: Mono,
         out: &mut Vec<u8>,
-    ) -> Result<(), Fault> {
-        let Some(link) = self.links.get_mut(&id) else { return Ok(()) };
+    ) -> Result<usize, Fault> {
+        let Some(link) = self.links.get_mut(&id) else { return Ok(0) };
+        let (start, saved) = (out.len(), link.saved_bytes);
         link.fill_output(backlog, self.transfer.as_ref(), max, now, out)?;
+        let plain = (out.len() - start).saturating_add_signed(link.saved_bytes - saved);
         if let Some(slowest) = self.slowest_snapshot_cursor()
             && let Some(transfer) = &mut self.transfer
         {
             transfer.trim(slowest);
         }
-        Ok(())
+        Ok(plain)
     }
 
     /// Removes a link.

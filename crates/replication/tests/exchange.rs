@@ -275,7 +275,7 @@ impl World {
                     let log = r.link.loaded(self.now);
                     r.store.append(&log);
                 }
-                Incoming::Stream(bytes) => r.store.append(bytes),
+                Incoming::Stream(bytes) => r.store.append(&bytes),
                 Incoming::PlainSync(why) => panic!("{why}"),
                 Incoming::Failed(fault) => panic!("{fault}"),
                 Incoming::Fork(_) | Incoming::Difference { .. } => {
@@ -299,6 +299,7 @@ fn handshake(r: &Replica) -> Handshake {
         removals: Default::default(),
         observer: None,
         has_priority_zero: false,
+        compression: None,
         user: String::new(),
         password: String::new(),
         port: 1,

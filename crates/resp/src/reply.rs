@@ -98,6 +98,14 @@ impl<'a> Reply<'a> {
         encode::header(self.out, b'$', len as u64);
     }
 
+    /// Writes a bulk string whose `len` bytes a function appends.
+    pub fn bulk_written(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
+        self.bulk_header(len);
+        self.out.reserve(len + 2);
+        write(self.out);
+        self.raw(b"\r\n");
+    }
+
     /// Writes a bulk string of UTF-8 text.
     pub fn bulk_str(&mut self, text: &str) {
         encode::bulk(self.out, text.as_bytes());

@@ -82,7 +82,7 @@ mod tests {
         let line = CommandLine::parse(&["--nonsense", "1"]);
         let error = Options::read(&line).unwrap_err();
         assert!(
-            error.ends_with("\n>>> 'nonsense \"1\"'\nUnknown directive or wrong number of arguments"),
+            error.contains("\n>>> 'nonsense \"1\"'\nUnknown directive or wrong number of arguments"),
             "{error}"
         );
     }

@@ -233,6 +233,18 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
         measure: Alone(super::replica_reads::costs),
     },
     Measurement {
+        name: "modules",
+        about: "JSON and Bloom filters: CPU time per command in pipelines of 100 in µs, and memory relative to the text",
+        rounds: 3,
+        measure: Alone(super::modules::costs),
+    },
+    Measurement {
+        name: "compression",
+        about: "repl-compression: bytes on the link, and CPU time of the primary and the replica in µs, per SET of a JSON record",
+        rounds: 3,
+        measure: Alone(super::compression::costs),
+    },
+    Measurement {
         name: "proxy-costs",
         about: "CPU time per command of a primary, directly and behind twemproxy and tanist proxy, and of these proxies, in µs",
         rounds: 3,

@@ -62,23 +62,28 @@ def install() -> tuple[Path, Path]:
     return python, cached("redis-py-suite", [version], download) / f"redis-{version}"
 
 
-def run_pytest(mode: str, only: str, directory: Path) -> Path:
-    """Runs the tests of a mode. Returns the path of their JUnit report in `directory`."""
+def run_pytest(arguments: list[str | Path], directory: Path) -> Path:
+    """Runs the selected tests. Returns the path of their JUnit report in `directory`."""
     python, source = install()
     report = directory / "report.xml"
-    files = sorted(source.glob("tests/test_*.py"))
-    markers = " or ".join([*EXCLUDED_MARKERS, OTHER_MODE_MARKERS[mode]])
     command = [python, "-B", "-m", "pytest", "-q", "--tb=native"]
-    command += ["-o", f"cache_dir={directory / 'pytest'}"]
-    command += [f"--deselect={prefix}" for prefix in EXCLUDED_PREFIXES]
-    command += [f"--junit-xml={report}", "-m", f"not ({markers})", "-k", only]
-    command += [f"--redis-url=redis://localhost:{PORTS[mode][0]}/0"]
-    command += [file for file in files if file.name not in EXCLUDED_FILES]
+    command += ["-o", f"cache_dir={directory / 'pytest'}", f"--junit-xml={report}", *arguments]
     # Other variables could select another server, or add options to pytest.
     environment = {"PATH": os.environ["PATH"], "TMPDIR": str(directory)}
     output = run(*command, status=None, cwd=source, env=environment, timeout=SUITE_TIMEOUT)
     assert report.exists() and "Interrupted" not in output[-500:] and "INTERNALERROR" not in output, output[-5000:]
     return report
+
+
+def selection(mode: str, only: str) -> list[str | Path]:
+    """Returns the arguments of pytest for the tests of a mode."""
+    _, source = install()
+    markers = " or ".join([*EXCLUDED_MARKERS, OTHER_MODE_MARKERS[mode]])
+    return [
+        *(f"--deselect={prefix}" for prefix in EXCLUDED_PREFIXES),
+        *("-m", f"not ({markers})", "-k", only, f"--redis-url=redis://localhost:{PORTS[mode][0]}/0"),
+        *(file for file in sorted(source.glob("tests/test_*.py")) if file.name not in EXCLUDED_FILES),
+    ]
 
 
 def read_report(report: Path) -> tuple[set[str], set[str], dict[str, str]]:
@@ -116,7 +121,7 @@ def test_suite(site, options, mode):
         site.cluster("quorum-commit yes", ports=PORTS[mode])
         # Some tests connect to the default port in both modes.
         site.node(port=PORTS["group"][0])
-    passed, skipped, failed = read_report(run_pytest(mode, " or ".join(options.only), site.directory))
+    passed, skipped, failed = read_report(run_pytest(selection(mode, " or ".join(options.only)), site.directory))
     expected = expected_failures(mode) & {*passed, *skipped, *failed} if options.only else expected_failures(mode)
     print(f"{len(passed)} passed, {len(skipped)} skipped, {len(failed)} failed")
     assert all(member.is_running() for member in site.members)
@@ -124,3 +129,19 @@ def test_suite(site, options, mode):
     assert not unexpected, "\n".join(unexpected)
     assert not expected - failed.keys(), f"these have passed or have not run; remove them from {FAILURES.name}"
     assert len(passed) >= (1 if options.only else MIN_PASSED)
+
+
+@pytest.mark.needs(download=install)
+@pytest.mark.site(lines=(*DIRECTIVES, "json-commands yes", "bloom-commands yes"))
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_modules(site, protocol):
+    url = f"redis://localhost:{site.node(port=6379).port}/0"
+    arguments = [f"--redis-url={url}", f"--redis-mod-url={url}", f"--protocol={protocol}"]
+    report = run_pytest([*arguments, "tests/test_json.py", "tests/test_bloom.py"], site.directory)
+    passed, skipped, failed = read_report(report)
+    print(f"{len(passed)} passed, {len(skipped)} skipped, {len(failed)} failed")
+    # The module of Bloom filters has four more types.
+    other_types = re.compile(r"unknown command '(CF|CMS|TOPK|TDIGEST)\.", re.IGNORECASE)
+    unexpected = [f"{name}\n{text[-2000:]}" for name, text in failed.items() if not other_types.search(text)]
+    assert not unexpected, "\n".join(unexpected)
+    assert len(passed) >= 66

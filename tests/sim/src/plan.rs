@@ -304,6 +304,8 @@ pub struct Settings {
     pub lease: u64,
     /// `replica-reads`
     pub replica_reads: &'static str,
+    /// `repl-compression`
+    pub compression: &'static str,
     /// Whether restarted primaries resume by themselves after a timeout (`primary-resume-timeout`).
     pub resumes: bool,
     /// `repl-backlog-size`.
@@ -345,6 +347,8 @@ pub struct WorkPlan {
     pub confirming: bool,
     /// Whether the clients also change common data that exists from the start.
     pub shared_data: bool,
+    /// Whether that data has JSON documents and Bloom filters.
+    pub modules: bool,
     /// Whether the clients also create keys and delete them again.
     pub deletes: bool,
     /// Whether clients also read what others write.
@@ -398,6 +402,7 @@ impl Plan {
                 wait: nodes / 2,
                 confirming: false,
                 shared_data: false,
+                modules: false,
                 deletes: false,
                 reads_all: false,
                 first_reader: usize::MAX,
@@ -546,6 +551,7 @@ fn settings(r: &mut Rng, nodes: usize, sentinels: usize) -> Settings {
         commits: false,
         lease: 0,
         replica_reads: "local",
+        compression: "no",
         resumes: false,
         backlog: *pick(r, &[16 * 1024, 64 * 1024, 1024 * 1024]),
         min_replicas: if nodes > 2 && r.chance(1, 4) { 1 } else { 0 },

@@ -93,7 +93,7 @@ impl World {
             return if self.loss_accepted { Ok(()) } else { self.finish_unless_stuck() };
         }
         if self.plan.work.shared_data {
-            self.order_all(HostId::node(0), &fill(""));
+            self.order_all(HostId::node(0), &fill(&self.plan.work, ""));
             self.run_for(ms(100))?;
         }
         if self.plan.has_names {

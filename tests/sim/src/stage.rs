@@ -102,6 +102,8 @@ pub enum Stage {
     Advice,
     /// An operator removes hosts that are gone or only cut off, and they return.
     Removals,
+    /// The common data has JSON documents and Bloom filters, and most links are compressed.
+    Modules,
 }
 
 impl Stage {
@@ -134,6 +136,14 @@ impl Stage {
             Stage::ReplicaReads => {
                 let base = [Stage::Quorum, Stage::Witnesses, Stage::Shards, Stage::Moves][seed as usize % 4];
                 return read_from_members(base.plan(seed / 4), seed);
+            }
+            Stage::Modules => {
+                let bases =
+                    [Stage::Snapshots, Stage::Quorum, Stage::Rejoins, Stage::AppendOnly, Stage::Moves];
+                let mut plan = bases[seed as usize % bases.len()].plan(seed);
+                (plan.work.shared_data, plan.work.modules) = (true, true);
+                plan.settings.compression = ["no", "lz4", "zstd"][seed as usize % 3];
+                return plan;
             }
             Stage::ReplicaReadsShort => {
                 let base = if seed % 16 == 15 { Stage::MovesShort } else { Stage::QuorumShort };
@@ -213,7 +223,11 @@ impl Stage {
             }
         };
         match self {
-            Stage::Storm | Stage::Rivals | Stage::ReplicaReads | Stage::ReplicaReadsShort => {}
+            Stage::Storm
+            | Stage::Rivals
+            | Stage::ReplicaReads
+            | Stage::ReplicaReadsShort
+            | Stage::Modules => {}
             Stage::Blackouts => {
                 (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (ms(20), ms(100), 0);
             }

@@ -50,6 +50,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Rejoins,
         Stage::Advice,
         Stage::Removals,
+        Stage::Modules,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {
@@ -86,7 +87,7 @@ fn seeds_pass_on_every_stage() {
         assert!(outcome.tally.done > min_writes, "{stage:?}: too few writes: {:?}", outcome.tally);
         assert!(stage != Stage::Rejoins || outcome.tally.differences >= 10, "{:?}", outcome.tally);
         assert_eq!(
-            outcome.tally.handovers > 20 && stage != Stage::ReplicaReads,
+            outcome.tally.handovers > 20 && !matches!(stage, Stage::ReplicaReads | Stage::Modules),
             matches!(stage, Stage::Moves | Stage::MovesShort | Stage::ClusterProxies),
             "{stage:?}: {:?}",
             outcome.tally

@@ -247,6 +247,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("quorum commit", "$BUILT/debug/tanist-sim --seeds 2000 --stage quorum-short"),
         computes("replica reads", "$BUILT/debug/tanist-sim --seeds 100 --stage replica-reads"),
         computes("replica reads, short", "$BUILT/debug/tanist-sim --seeds 200 --stage replica-reads-short"),
+        computes("modules", "$BUILT/debug/tanist-sim --seeds 100 --stage modules"),
         computes("files", "$BUILT/debug/tanist-sim --seeds 300 --stage files"),
         computes("starts", "$BUILT/debug/tanist-sim --seeds 300 --stage starts"),
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),

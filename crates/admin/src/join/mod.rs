@@ -16,12 +16,14 @@ mod sentinel;
 mod service;
 mod settings;
 mod unread;
+mod unsupported;
 
 use std::fmt::Display;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_advice::changes::arrival::{self, Origin, Past, Plan};
+use tanist_advice::deployment::NodeState;
 use tanist_client::TlsOptions;
 use tanist_topology::hosts::is_loopback;
 use tanist_topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
@@ -164,6 +166,17 @@ impl Join {
         }
         let check = node.client.setting("rdb-version-check")?;
         arrival::require_readable(&plan, &members.hosts, &check)?.into_iter().for_each(warn);
+        // A node of Tanist that has the data shows that it is supported.
+        let has_copy = |node: &NodeState| {
+            node.info.process.is_tanist() && (node.info.is_linked() || node.has_replicas())
+        };
+        let is_copied = has_copy(&node.state) || members.hosts.nodes.iter().any(|(_, node)| has_copy(node));
+        let source = members.hosts.model(&plan).filter(|(_, source)| !source.info.process.is_tanist());
+        if let Some(address) =
+            source.map(|(address, _)| address.clone()).filter(|_| plan.follows() && !is_copied)
+        {
+            unsupported::require_none(members.client(&address), &address, &mut node.client)?;
+        }
         let foreign =
             node.state.follows().filter(|at| node.state.has_data() && !plan.is_in_group(at, &members.hosts));
         let is_followed_up = foreign.is_some_and(|at| matches!(members::connect(&at), Ok(Ok(_))));

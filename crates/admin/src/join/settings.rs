@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use tanist_client::{Client, Value, fields, items, text};
-use tanist_config::{Directive, Mutability, ServerConfig};
+use tanist_config::{Directive, Module, Mutability, ServerConfig};
 use tanist_observation::{Fields, Info};
 use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
@@ -77,11 +77,24 @@ pub(super) fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<
     [directive.name].iter().chain(directive.aliases).find_map(|name| config.get(*name))
 }
 
+/// Returns the built-in modules whose commands a server has.
+fn modules(server: &mut Client) -> Result<Vec<Module>> {
+    let mut found = Vec::new();
+    for module in Module::ALL {
+        let entries = server.call(&["COMMAND", "INFO", module.write_command()])?;
+        found.extend(items(&entries).first().filter(|entry| !items(entry).is_empty()).map(|_| module));
+    }
+    Ok(found)
+}
+
 impl Settings {
     /// Compares a joining node with one of the group. Fails if it cannot take that one's place.
     pub(super) fn compare(model: &mut Client, address: &Endpoint, own: &mut Client) -> Result<Settings> {
         let cannot = |what: &str| format!("cannot read the {what} of {address}");
-        let theirs = fields(&model.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
+        let mut theirs = fields(&model.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
+        theirs.extend(
+            modules(model)?.into_iter().map(|module| (module.directive().to_owned(), "yes".to_owned())),
+        );
         let mut settings = Settings::of_values(&theirs, &fields(&own.request(&["CONFIG", "GET", "*"])?))?;
         // In this order, a user that is being changed is never replaced with its earlier state.
         let present = own.request(&["ACL", "LIST"])?;
@@ -118,6 +131,11 @@ impl Settings {
     fn of_values(theirs: &Fields, ours: &Fields) -> Result<Settings> {
         let mut settings = Settings::default();
         let defaults = ServerConfig::default();
+        for (name, value) in theirs.iter() {
+            if let Some(consequence) = tanist_config::consequence_of_ignoring(name, value) {
+                bail!("the group has `{name} {value}`, which is not supported. {consequence}");
+            }
+        }
         for directive in Directive::all().iter().filter(|directive| is_shared(directive)) {
             let (Some(value), Some(own)) = (value_of(theirs, directive), value_of(ours, directive)) else {
                 continue;
@@ -315,6 +333,15 @@ mod tests {
             defaults.into_iter().chain(changed).map(|(name, value)| (name.to_owned(), value)).collect()
         };
         Settings::of_values(&config(theirs), &config(ours))
+    }
+
+    #[test]
+    fn setting_that_cannot_be_ignored_is_refused() {
+        assert!(compare(&[("tls-groups", ""), ("bitmap-default-roaring", "no")], &[]).is_ok());
+        assert!(
+            compare(&[("tls-groups", "X25519")], &[])
+                .is_err_and(|error| error.to_string().contains("tls-groups X25519"))
+        );
     }
 
     #[test]

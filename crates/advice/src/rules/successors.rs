@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tanist_config::Rename;
+use tanist_config::{Module, Rename};
 use tanist_observation::Info;
 use tanist_protocol::DiskCondition;
 use tanist_recovery::Guarantee;
@@ -252,10 +252,13 @@ fn lacks_memory(primary: &Node, replica: &Node, found: &mut Found) {
 
 /// Reports a replica that would skip values of its primary: those of a module, or those from `RESTORE` in a foreign format.
 fn payloads_differ(primary: &Node, replica: &Node, found: &mut Found) {
+    let has_tanist = primary.member.is_tanist() || replica.member.is_tanist();
     // The commands of running nodes are compared instead.
     let modules = |node: &Node| -> BTreeSet<String> {
         let lines = node.config.lists.modules.iter().filter(|_| !node.member.is_tanist());
-        lines.filter_map(|line| Some(line.first()?.rsplit('/').next()?.to_owned())).collect()
+        let is_built_in = |path: &str| has_tanist && Module::of_file(path).is_some();
+        let paths = lines.filter_map(|line| line.first()).filter(|path| !is_built_in(path));
+        paths.filter_map(|path| Some(path.rsplit('/').next()?.to_owned())).collect()
     };
     for module in modules(primary).symmetric_difference(&modules(replica)) {
         let evidence = format!("only one of it and its primary loads the module {module}");
@@ -279,6 +282,26 @@ fn clients_differ(primary: &Node, replica: &Node, found: &mut Found) {
     if limit < primary.config.maxclients && Some(u64::from(limit)) < clients {
         let evidence = format!("maxclients is {limit}, which is less than the clients of its primary");
         found.at(replica, Warning, evidence, Fix::set("maxclients", primary.config.maxclients));
+    }
+    let offers = |node: &Node, module: Module| match node
+        .state
+        .as_ref()
+        .and_then(|state| state.write_commands.as_ref())
+    {
+        Some(commands) => commands.contains(module.write_command()),
+        None => node.config.modules().any(|loaded| loaded == module),
+    };
+    for module in
+        Module::ALL.into_iter().filter(|module| offers(primary, *module) && !offers(replica, *module))
+    {
+        let evidence = format!(
+            "it lacks the commands of the module {}, which clients can use on its primary",
+            module.name()
+        );
+        match replica.member.is_tanist() {
+            true => found.at(replica, Warning, evidence, Fix::set(module.directive(), "yes")),
+            false => found.at(replica, Critical, evidence, "Give it a `loadmodule` line for that module."),
+        };
     }
     // With other servers, such a line breaks replication too, which has a finding of its own.
     let renames = replica.renames().filter(|_| replica.member.is_tanist() && primary.renames().is_some());

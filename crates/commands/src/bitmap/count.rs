@@ -1,4 +1,4 @@
-//! `BITCOUNT` and `BITPOS`.
+//! `BITCOUNT`, `BITPOS` and `BITRANGEINTARRAY`.
 
 use crate::prelude::*;
 use crate::string::str_of;
@@ -18,17 +18,25 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .about("Returns the position of a string's first bit that is 1, or 0.", "O(N)")
         .args(&[KEY, Arg::integer("bit"), RANGE])
         .history(&[("7.0.0", "Takes `BYTE` or `BIT`.")]),
+    TableEntry::new("bitrangeintarray", -4, Family::Bitmap, bitrangeintarray, &[READONLY])
+        .keys(&[KeySpec::READ])
+        .since("8.12.0")
+        .about("Lists the positions of a string's bits that are 1, or 0.", "O(N)")
+        .args(&[
+            KEY,
+            Arg::integer("start"),
+            Arg::integer("end"),
+            UNIT,
+            Arg::integer("count").option("LIMIT"),
+            Arg::flag("ZEROS"),
+        ]),
 ];
 
+const UNIT: Arg = Arg::one_of("unit", &[Arg::word("BYTE"), Arg::word("BIT")]).optional();
+
 const RANGE: Arg = Arg::block("range", &[Arg::integer("start"), END_AND_UNIT]).optional();
-const END_AND_UNIT: Arg = Arg::block(
-    "end-unit-block",
-    &[
-        Arg::integer("end"),
-        Arg::one_of("unit", &[Arg::word("BYTE"), Arg::word("BIT")]).optional().since("7.0.0"),
-    ],
-)
-.optional();
+const END_AND_UNIT: Arg =
+    Arg::block("end-unit-block", &[Arg::integer("end"), UNIT.since("7.0.0")]).optional();
 
 /// Range argument of a command; negative indexes count from the end.
 #[derive(Clone, Copy)]
@@ -55,6 +63,15 @@ impl RangeArgs {
         };
         let end = args.get(at + 1).map(parse_int).transpose()?;
         Ok(Some(RangeArgs { start, end, bits }))
+    }
+
+    /// Like [`RangeArgs::bits`]. Two negative indexes in the wrong order select nothing, as in Redis, even if both are clamped
+    /// to 0. `BITPOS` searches there.
+    fn counted_bits(self, len: usize) -> Range<usize> {
+        match self {
+            RangeArgs { start: start @ ..0, end: Some(end @ ..0), .. } if start > end => 0..0,
+            _ => self.bits(len),
+        }
     }
 
     /// Returns the range in bits for a string of `len` bytes.
@@ -110,13 +127,7 @@ fn bitcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let mut digits = itoa::Buffer::new();
         let text = found.map(str_of).transpose()?;
         let text = text.map_or(&[][..], |text| text.as_bytes(&mut digits));
-        let bits = match range {
-            // Two negative indexes in the wrong order count nothing, as in Redis, even if both are clamped to
-            // 0. `BITPOS` searches there.
-            Some(RangeArgs { start: start @ ..0, end: Some(end @ ..0), .. }) if start > end => 0..0,
-            Some(range) => range.bits(text.len()),
-            None => 0..text.len() * 8,
-        };
+        let bits = range.map_or(0..text.len() * 8, |range| range.counted_bits(text.len()));
         reply.int(count(text, bits) as i64);
         Ok(())
     })
@@ -148,6 +159,45 @@ fn bitpos(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             None => -1,
         };
         reply.int(position);
+        Ok(())
+    })
+}
+
+/// `BITRANGEINTARRAY key start end [BYTE | BIT] [LIMIT count] [ZEROS]`
+fn bitrangeintarray(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let mut range =
+        RangeArgs { start: parse_int(args.at(2))?, end: Some(parse_int(args.at(3))?), bits: false };
+    let (mut limit, mut on, mut words) = (usize::MAX, true, args.skip(4).iter());
+    while let Some(word) = words.next() {
+        if word.eq_ignore_ascii_case(b"LIMIT") {
+            limit = parse_size(words.next().ok_or(Error::SYNTAX)?)
+                .ok_or(Error::fixed("ERR LIMIT can't be negative"))?;
+        } else if word.eq_ignore_ascii_case(b"ZEROS") {
+            on = false;
+        } else {
+            range.bits = keyword(word, [("BYTE", false), ("BIT", true)])?;
+        }
+    }
+    // A string of 512 MB has more positions than fit into memory.
+    let max_len = ctx.out.len().saturating_add(ctx.max_string_len() as usize);
+    ctx.read(args.at(1), ctx.hash(args, 1), |found, reply| {
+        let mut digits = itoa::Buffer::new();
+        let text = found.map(str_of).transpose()?.map_or(&[][..], |text| text.as_bytes(&mut digits));
+        let mut bits = if limit == 0 { 0..0 } else { range.counted_bits(text.len()) };
+        let (start, mark, mut count) = (reply.position(), reply.deferred(), 0);
+        while let Some(position) = find(text, bits.clone(), on) {
+            if reply.position() > max_len {
+                reply.truncate(start);
+                return Err(Error::fixed("ERR the reply would exceed proto-max-bulk-len; use LIMIT"));
+            }
+            reply.int(position as i64);
+            (bits.start, count) = (position + 1, count + 1);
+            // With a range in bytes, the next call could not continue within one.
+            if count == limit {
+                bits.end = if range.bits { bits.start } else { bits.start.next_multiple_of(8) };
+            }
+        }
+        reply.finish_array(mark, count);
         Ok(())
     })
 }

@@ -1,5 +1,7 @@
 //! The families of commands, and what their commands have in common.
 
+use tanist_config::Module;
+
 /// Family of a command; `COMMAND DOCS` and `redis-cli` call it `group`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
@@ -20,12 +22,23 @@ pub enum Family {
     Connection,
     Server,
     Cluster,
+    Json,
+    Bloom,
 }
 
 impl Family {
     /// Its name in `COMMAND DOCS`.
     pub const fn name(self) -> &'static str {
         self.describe().0
+    }
+
+    /// The module without which clients do not have its commands.
+    pub const fn module(self) -> Option<Module> {
+        match self {
+            Family::Json => Some(Module::Json),
+            Family::Bloom => Some(Module::Bloom),
+            _ => None,
+        }
     }
 
     /// The ACL category of all its commands, except containers; empty if there is none.
@@ -56,6 +69,8 @@ impl Family {
             Family::Connection => ("connection", "connection", "1.0.0"),
             Family::Server => ("server", "", "1.0.0"),
             Family::Cluster => ("cluster", "", "3.0.0"),
+            Family::Json => ("json", Module::Json.category(), "8.0.0"),
+            Family::Bloom => ("bf", Module::Bloom.category(), "8.0.0"),
         }
     }
 }

@@ -27,6 +27,8 @@ flags! {
     READONLY = 1, "readonly";
     /// Rejected when memory is above `maxmemory`.
     DENYOOM = 2, "denyoom";
+    /// Belongs to a module in Redis.
+    MODULE = 24, "module";
     /// For operators and other servers.
     ADMIN = 3, "admin";
     /// Belongs to publish and subscribe.

@@ -14,7 +14,7 @@ pub use flags::Flags;
 pub use key_spec::{KeyAccess, KeyBegin, KeyFind, KeySpec};
 
 use tanist_resp::Args;
-use tanist_text::acl::CATEGORIES;
+use tanist_text::acl::{CATEGORIES, OPTIONAL_CATEGORIES};
 
 /// A command or subcommand, without its handler. [`crate::entry`] builds it.
 #[derive(Clone, Copy, Debug)]
@@ -128,7 +128,7 @@ impl Command {
             (self.family.category(), self.subcommands != Subcommands::Required),
         ];
         let has = |name: &&str| implied.contains(&(*name, true)) || self.acl.contains(name);
-        CATEGORIES.into_iter().filter(has).collect()
+        CATEGORIES.into_iter().chain(OPTIONAL_CATEGORIES).filter(has).collect()
     }
 
     /// Whether it has this ACL category.

@@ -231,6 +231,18 @@ impl Ctx<'_> {
         T::of(entry.value()).map(Some).ok_or(Error::WRONG_TYPE)
     }
 
+    /// Returns the collection of type `T` at `key`, for a command that is about to change it.
+    ///
+    /// # Errors
+    /// If the value has another type.
+    pub(crate) fn lookup_for_change<T: Typed>(
+        &mut self,
+        key: &[u8],
+        hash: KeyHash,
+    ) -> Result<Option<&T>, Error> {
+        self.lookup(key, hash).map(typed).transpose()
+    }
+
     /// Counts a hit for a command that used [`Ctx::lookup`].
     pub(crate) fn count_hit(&mut self) {
         self.stats.hits += 1;

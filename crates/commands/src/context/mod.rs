@@ -184,6 +184,16 @@ impl Ctx<'_> {
         if self.caller.is_primary { Limits::MAX_COMMAND as u64 } else { self.config.proto_max_bulk_len }
     }
 
+    /// Returns whether argument `i` is this option, which is the only one and was added to a command with a fixed arity.
+    #[inline]
+    pub(crate) fn last_option(&self, args: Args<'_, '_>, i: usize, option: &str) -> Result<bool, Error> {
+        match args.get(i) {
+            None => Ok(false),
+            Some(word) if args.len() == i + 1 && word.eq_ignore_ascii_case(option.as_bytes()) => Ok(true),
+            Some(_) => Err(self.arity_error()),
+        }
+    }
+
     /// Error for a wrong number of arguments that only the handler can detect.
     pub(crate) fn arity_error(&self) -> Error {
         Error::arity(self.command.full_name)

@@ -7,7 +7,7 @@ use crate::values::{self, Builder};
 use std::collections::BTreeMap;
 use tanist_keyspace::collections::StreamExtras;
 use tanist_keyspace::{Access, Object, StrValue};
-use tanist_rdb::{Part, Payload, RdbError, RdbVersion, Str, TypeCode};
+use tanist_rdb::{Part, Payload, RdbError, RdbVersion, Str};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("dump", 2, Family::Generic, dump, &[READONLY])
@@ -195,6 +195,12 @@ fn without_checksum(payload: &[u8]) -> Vec<u8> {
 /// Returns the value, and whether both Redis and Valkey can read the payload.
 fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<(Restored, bool), Error> {
     const BAD_DATA: Error = Error::fixed("ERR Bad data format");
+    let unsupported = |name: &str| Error::new(format!("{BAD_DATA}: the type {name} is not supported"));
+    let bad_data = |error: RdbError| match error {
+        RdbError::Unsupported { name, .. } => unsupported(name),
+        RdbError::Module { name, .. } => unsupported(&name),
+        _ => BAD_DATA,
+    };
     let (max_len, policy) = (ctx.max_string_len(), ctx.data.policy());
     // A logged payload was accepted when it first ran, whatever the setting is here and now.
     let newer = match ctx.caller.is_primary {
@@ -204,17 +210,14 @@ fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<(Restored, bool), Error
     let mut payload = Payload::open_with(payload, max_len, newer).map_err(|e| match e {
         RdbError::Version(_) | RdbError::Checksum { .. } => BAD_PAYLOAD,
         RdbError::Truncated(len) if len < 10 => BAD_PAYLOAD,
-        RdbError::UnsupportedType { kind: kind @ (TypeCode::ARRAY | TypeCode::MODULE_2), .. } => {
-            Error::new(format!("ERR Bad data format: the type {kind} is not supported"))
-        }
-        _ => BAD_DATA,
+        other => bad_data(other),
     })?;
     let mut builder = Builder::new(payload.kind());
     if let Some((builder, count)) = builder.as_mut().zip(payload.announced_elements()) {
         builder.reserve(count, policy);
     }
     let mut text = None;
-    while let Some(part) = payload.next_part().map_err(|_| BAD_DATA)? {
+    while let Some(part) = payload.next_part().map_err(bad_data)? {
         match (&mut builder, part) {
             (Some(builder), part) => builder.push(part, policy).map_err(|_| BAD_DATA)?,
             (None, Part::Element(Str::Bytes(bytes))) => text = Some(bytes.to_vec()),

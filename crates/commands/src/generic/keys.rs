@@ -203,7 +203,7 @@ pub fn scan_options<'b>(
 
 /// Returns the static name of a type.
 fn parse_type(name: &[u8]) -> Result<&'static str, Error> {
-    const KINDS: [&str; 6] = ["string", "list", "set", "zset", "hash", "stream"];
+    const KINDS: [&str; 8] = ["string", "list", "set", "zset", "hash", "stream", "ReJSON-RL", "MBbloom--"];
     let found = KINDS.into_iter().find(|k| k.as_bytes().eq_ignore_ascii_case(name));
     found.ok_or_else(|| Error::new(format!("ERR unknown type name '{}'", quoted(name))))
 }

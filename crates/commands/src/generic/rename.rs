@@ -13,10 +13,10 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .about("Renames a key unless the new name exists.", "O(1)")
         .args(&[KEY, Arg::key("newkey", 1)])
         .history(&[("3.2.0", "No error if both names are equal.")]),
-    TableEntry::new("move", 3, Family::Generic, move_key, &[WRITE, FAST])
+    TableEntry::new("move", -3, Family::Generic, move_key, &[WRITE, FAST])
         .keys(&[KeySpec::READ_UPDATE])
         .about("Transfers a key with its expiry time to a different database.", "O(1)")
-        .args(&[KEY, Arg::integer("db")]),
+        .args(&[KEY, Arg::integer("db"), Arg::flag("REPLACE").since("9.2.0")]),
     TableEntry::new("copy", -3, Family::Generic, copy, &[WRITE, DENYOOM])
         .keys(&[KeySpec::READ, KeySpec::OVERWRITE.at(2)])
         .since("6.2.0")
@@ -91,20 +91,30 @@ fn exists_in(ctx: &mut Ctx<'_>, db: DbIndex, key: &[u8], hash: KeyHash) -> bool 
     exists
 }
 
-/// `MOVE key db`
+/// `MOVE key db [REPLACE]`
 fn move_key(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let replaces = ctx.last_option(args, 3, "REPLACE")?;
     let (from, to) = (ctx.db_index(), database(ctx, args.at(2))?);
     if from == to {
         return Err(Error::SAME_OBJECT);
     }
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
-    let moves = ctx.lookup(key, hash).is_some() && !exists_in(ctx, to, key, hash);
+    let moves = ctx.lookup(key, hash).is_some() && (!exists_in(ctx, to, key, hash) || replaces);
     if moves {
+        let old = ctx.replaced(to, key);
+        // Few replicas have the option.
+        if replaces {
+            if ctx.data.db_mut(to).remove(key, hash) {
+                ctx.env.add_effect(to, &[b"UNLINK", key]);
+            }
+            ctx.effect(&[b"MOVE", key, args.at(2)]);
+        }
         ctx.data.move_key(key, hash, from, to);
         ctx.notify_change(from, key);
         ctx.changed_in(to, key);
         ctx.event_in(from, b'g', "move_from", key);
         ctx.event_in(to, b'g', "move_to", key);
+        ctx.report_replaced(to, key, old);
     }
     ctx.reply().int(moves.into());
     Ok(())

@@ -61,3 +61,21 @@ fn log_timed(ctx: &mut Ctx<'_>, head: &[&[u8]], at: UnixMs, width: usize, fields
         ctx.optional_effect(&Vec::from_iter(head.into_iter().chain(some.iter().copied().step_by(width))));
     }
 }
+
+/// Replaces a key by a hash of these fields and values, and logs that with commands that all replicas have (`HIMPORT SET`).
+pub fn replace_hash<'a>(ctx: &mut Ctx<'_>, key: &'a [u8], pairs: impl Iterator<Item = (&'a [u8], &'a [u8])>) {
+    use tanist_keyspace::collections::{FieldExpiry, Hash, IGNORE_EXPIRY};
+    let (key_hash, mut hash, mut effect) = (ctx.data.hash(key), Hash::default(), vec![&b"HSET"[..], key]);
+    for (field, value) in pairs {
+        hash.set(field, value, FieldExpiry::Clear, IGNORE_EXPIRY, ctx.data.policy());
+        effect.extend([field, value]);
+    }
+    ctx.expire_if_due(key, key_hash);
+    if ctx.db().find(key, key_hash).is_some() {
+        ctx.effect(&[b"UNLINK", key]);
+    }
+    ctx.replace(key, |ctx| ctx.db_mut().set_object(key, key_hash, hash, Expiry::Clear));
+    ctx.changed(key);
+    ctx.hash_event("hset", key, effect[2..].iter().step_by(2).copied());
+    ctx.effect(&effect);
+}

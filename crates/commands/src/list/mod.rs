@@ -1,6 +1,7 @@
 //! List commands.
 
 mod blocking;
+mod bulk_move;
 mod edit;
 mod pop;
 mod position;
@@ -13,6 +14,7 @@ use tanist_keyspace::collections::End;
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     blocking::COMMANDS,
+    bulk_move::COMMANDS,
     edit::COMMANDS,
     pop::COMMANDS,
     position::COMMANDS,

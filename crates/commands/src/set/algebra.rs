@@ -44,8 +44,23 @@ pub(super) const COMMANDS: &[TableEntry] = &[
             "Counts the members of the intersection of sets.",
             "O(S * K) for K sets, the smallest of which has S members",
         )
-        .args(&[NUMKEYS, KEY.multiple(), Arg::integer("limit").option("LIMIT")]),
+        .args(&[NUMKEYS, KEY.multiple(), MAX_COUNT]),
+    TableEntry::new("sunioncard", -3, Family::Set, sunioncard, &[READONLY, MOVABLE_KEYS])
+        .keys(&[KeySpec::READ.counted()])
+        .since("8.10.0")
+        .about("Counts the members of the union of sets.", "O(T) for T members in all sets together")
+        .args(&[NUMKEYS, KEY.multiple(), Arg::flag("APPROX"), MAX_COUNT]),
+    TableEntry::new("sdiffcard", -3, Family::Set, sdiffcard, &[READONLY, MOVABLE_KEYS])
+        .keys(&[KeySpec::READ.counted()])
+        .since("8.10.0")
+        .about(
+            "Counts the members of the difference of sets.",
+            "O(F * K) for K sets, the first of which has F members",
+        )
+        .args(&[NUMKEYS, KEY.multiple(), MAX_COUNT]),
 ];
+
+const MAX_COUNT: Arg = Arg::integer("limit").option("LIMIT");
 
 /// Argument indexes of the keys.
 type KeyRange = std::ops::Range<usize>;
@@ -250,22 +265,61 @@ fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation, event: &st
 
 /// `SINTERCARD numkeys key [key ...] [LIMIT limit]`
 fn sintercard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    reply_count(ctx, args, Operation::Inter)
+}
+
+/// `SUNIONCARD numkeys key [key ...] [APPROX] [LIMIT limit]`. The count is always exact.
+fn sunioncard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    reply_count(ctx, args, Operation::Union)
+}
+
+/// `SDIFFCARD numkeys key [key ...] [LIMIT limit]`
+fn sdiffcard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    reply_count(ctx, args, Operation::Diff)
+}
+
+/// Counts the members of a union, up to `limit`. Only those that the largest set lacks are collected.
+fn count_union(sets: &[Option<&Set>], limit: usize, policy: &EncodingPolicy) -> usize {
+    let existing = || sets.iter().copied().flatten();
+    let Some(largest) = existing().max_by_key(|set| set.len()) else { return 0 };
+    let (mut others, mut digits) = (Set::ints(), itoa::Buffer::new());
+    for member in existing().filter(|set| !std::ptr::eq(*set, largest)).flat_map(Set::iter) {
+        if largest.len() + others.len() >= limit {
+            break;
+        }
+        if !largest.contains_value(member) {
+            others.insert(member.as_bytes(&mut digits), policy);
+        }
+    }
+    limit.min(largest.len() + others.len())
+}
+
+fn reply_count(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation) -> Outcome {
     let keys = parse_key_count(args.at(1))?;
     if keys > args.len() - 2 {
         return Err(Error::fixed("ERR Number of keys can't be greater than number of args"));
     }
     let keys = 2..keys + 2;
-    let limit = limit(args, keys.end)?;
+    let limit = limit(args, keys.end, operation)?;
     touch(ctx, args, keys.clone())?;
-    let count = intersection(&sets(ctx, args, keys)).take(limit).count();
+    let sets = sets(ctx, args, keys);
+    let count = match operation {
+        Operation::Inter => intersection(&sets).take(limit).count(),
+        Operation::Diff => difference(&sets).take(limit).count(),
+        Operation::Union => count_union(&sets, limit, ctx.data.policy()),
+    };
     ctx.reply().int(count as i64);
     Ok(())
 }
 
 /// Parses the `LIMIT` option from argument `i`; zero means no limit.
-fn limit(args: Args<'_, '_>, mut i: usize) -> Result<usize, Error> {
+fn limit(args: Args<'_, '_>, mut i: usize, operation: Operation) -> Result<usize, Error> {
     let mut limit = usize::MAX;
     while let Some(word) = args.get(i) {
+        if operation == Operation::Union && word.eq_ignore_ascii_case(b"APPROX") {
+            i += 1;
+            continue;
+        }
         let value = args.get(i + 1).filter(|_| word.eq_ignore_ascii_case(b"LIMIT")).ok_or(Error::SYNTAX)?;
         limit = match parse_size(value) {
             None => return Err(Error::fixed("ERR LIMIT can't be negative")),

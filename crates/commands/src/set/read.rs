@@ -9,11 +9,11 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .keys(&[KeySpec::INSPECT])
         .about("Counts the members of a set.", "O(1)")
         .args(&[KEY]),
-    TableEntry::new("sismember", 3, Family::Set, sismember, &[READONLY, FAST])
+    TableEntry::new("sismember", -3, Family::Set, sismember, &[READONLY, FAST])
         .keys(&[KeySpec::INSPECT])
         .prefetch(2)
         .about("Checks whether a set has a member.", "O(1)")
-        .args(&[KEY, MEMBER]),
+        .args(&[KEY, MEMBER, Arg::flag("XX").since("9.2.0")]),
     TableEntry::new("smismember", -3, Family::Set, smismember, &[READONLY, FAST])
         .keys(&[KeySpec::READ])
         .prefetch(2)
@@ -41,10 +41,11 @@ fn scard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.view(args, 1, |set: Option<&Set>, reply| reply.int(set.map_or(0, Set::len) as i64))
 }
 
-/// `SISMEMBER key member`
+/// `SISMEMBER key member [XX]`
 fn sismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let without_key = if ctx.last_option(args, 3, "XX")? { -1 } else { 0 };
     ctx.view(args, 1, |set: Option<&Set>, reply| {
-        reply.int(set.is_some_and(|set| set.contains(args.at(2))).into());
+        reply.int(set.map_or(without_key, |set| set.contains(args.at(2)).into()));
     })
 }
 

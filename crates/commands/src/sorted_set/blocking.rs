@@ -79,7 +79,7 @@ fn bzmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: Range<usize>, until: Option<Mono>) {
+pub(super) fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: Range<usize>, until: Option<Mono>) {
     let keys = keys.map(|at| args.at(at));
     ctx.block(
         args,

@@ -9,6 +9,7 @@ mod range;
 mod read;
 mod remove;
 mod span;
+mod transfer;
 
 pub(crate) use add::zadd;
 pub use span::parse_double;
@@ -24,6 +25,7 @@ pub(crate) const FILES: &[&[TableEntry]] = &[
     range::COMMANDS,
     read::COMMANDS,
     remove::COMMANDS,
+    transfer::COMMANDS,
 ];
 
 const WITHSCORES: Arg = Arg::flag("WITHSCORES");

@@ -96,6 +96,16 @@ fn reply_pairs(reply: &mut Reply<'_>, popped: &[(Vec<u8>, f64)]) {
     }
 }
 
+/// Replies with pairs, also in RESP2.
+pub(super) fn reply_nested(reply: &mut Reply<'_>, popped: &[Popped]) {
+    reply.array(popped.len());
+    for (member, score) in popped {
+        reply.array(2);
+        reply.bulk(member);
+        reply.double(*score);
+    }
+}
+
 /// A popped member and its score.
 pub(super) type Popped = (Vec<u8>, f64);
 
@@ -151,12 +161,7 @@ pub(super) fn pop_from_first(
         let mut reply = ctx.reply();
         reply.array(2);
         reply.bulk(key);
-        reply.array(popped.len());
-        for (member, score) in &popped {
-            reply.array(2);
-            reply.bulk(member);
-            reply.double(*score);
-        }
+        reply_nested(&mut reply, &popped);
         return Ok(true);
     }
     Ok(false)

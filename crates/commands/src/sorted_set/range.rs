@@ -82,6 +82,8 @@ struct Query<'b> {
     /// Offset and maximum count; a negative count means no limit.
     limit: Option<(i64, i64)>,
     scores: bool,
+    /// `XX`: a missing key gives null.
+    needs_key: bool,
 }
 
 /// What a range is selected for, which determines the allowed options.
@@ -105,7 +107,7 @@ impl<'b> Query<'b> {
         purpose: Purpose,
     ) -> Result<Query<'b>, Error> {
         let (mut kind, mut reverse) = (by.unwrap_or(By::Rank), direction.unwrap_or(false));
-        let (mut limit, mut scores) = (None, false);
+        let (mut limit, mut scores, mut needs_key) = (None, false, false);
         let (may_have_scores, may_repeat) = (purpose == Purpose::Reply, purpose != Purpose::Store);
         let mut i = at + 2;
         while let Some(word) = args.get(i) {
@@ -113,6 +115,8 @@ impl<'b> Query<'b> {
             let may_choose = by.is_none() && (may_repeat || kind == By::Rank);
             if may_have_scores && is(b"WITHSCORES") {
                 scores = true;
+            } else if purpose == Purpose::Reply && is(b"XX") {
+                needs_key = true;
             } else if is(b"LIMIT") && args.len() - i > 2 {
                 limit = Some((parse_int(args.at(i + 1))?, parse_int(args.at(i + 2))?));
                 i += 2;
@@ -144,7 +148,7 @@ impl<'b> Query<'b> {
             By::Score => Span::scores(min, max)?,
             By::Lex => Span::lex(min, max)?,
         };
-        Ok(Query { span, reverse, limit, scores })
+        Ok(Query { span, reverse, limit, scores, needs_key })
     }
 
     /// Returns the selected ranks, counted from the lowest score.
@@ -185,7 +189,9 @@ impl<'b> Query<'b> {
     fn reply_members(&self, ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let layout = if self.scores { Layout::Pairs } else { Layout::Members };
         ctx.view::<SortedSet, _>(args, 1, |set, reply| {
-            let Some(set) = set else { return reply.array(0) };
+            let Some(set) = set else {
+                return if self.needs_key { reply.null_array() } else { reply.array(0) };
+            };
             let range = self.ranks(set);
             begin_members(reply, layout, range.len());
             self.walk(set, range, &mut |member, score| put_member(reply, layout, member, score));

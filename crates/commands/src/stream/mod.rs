@@ -50,6 +50,8 @@ const IDS: Arg = Arg::block("ids", &[Arg::integer("numids"), Arg::string("id").m
 const GROUP: Arg = Arg::string("group");
 const CONSUMER: Arg = Arg::string("consumer");
 const STREAMS: Arg = Arg::block("streams", &[KEY.multiple(), Arg::string("id").multiple()]).after("STREAMS");
+const MAXCOUNT: Arg = Arg::integer("maxcount").option("MAXCOUNT").since("8.10.0");
+const MAXSIZE: Arg = Arg::integer("maxsize").option("MAXSIZE").since("8.10.0");
 const BLOCK: Arg = Arg::integer("milliseconds").option("BLOCK");
 
 /// The keys of `XREAD` and `XREADGROUP`; clients search for `STREAMS` from argument `from` on.

@@ -2,7 +2,7 @@
 
 use super::id::parse_end;
 use super::read_options::{Request, position};
-use super::{BLOCK, STREAMS, keys_after_streams, reply_entries};
+use super::{BLOCK, MAXCOUNT, MAXSIZE, STREAMS, keys_after_streams, reply_entries, reply_entry};
 use crate::prelude::*;
 use tanist_keyspace::collections::{Stream, StreamId};
 
@@ -27,7 +27,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
             "Returns the entries after given ids; can block until there are any.",
             "O(log N + M) per stream, for N entries in the stream and M in the reply",
         )
-        .args(&[COUNT, BLOCK, STREAMS]),
+        .args(&[COUNT, MAXCOUNT, MAXSIZE, BLOCK, STREAMS]),
 ];
 
 const RANGE_COMPLEXITY: &str = "O(log N + M) for a stream of N entries and M entries in the reply";
@@ -83,7 +83,7 @@ fn range(ctx: &mut Ctx<'_>, args: Args<'_, '_>, reverse: bool) -> Outcome {
     })
 }
 
-/// `XREAD [COUNT count] [BLOCK ms] STREAMS key [key ...] id [id ...]`
+/// `XREAD [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK ms] STREAMS key [key ...] id [id ...]`
 fn xread(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let request = Request::parse(ctx, args, false)?;
     let mut after = Vec::with_capacity(request.keys.len());
@@ -92,19 +92,28 @@ fn xread(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let begin = ctx.reply().position();
     let mark = ctx.reply().deferred();
-    let mut replied = 0;
+    let (mut replied, mut allowance) = (0, request.allowance);
     for (at, after) in request.keys.clone().zip(&after) {
         let key = args.at(at);
         ctx.view::<Stream, _>(args, at, |stream, reply| {
             let Some((stream, from)) = stream.zip(after.next()) else { return };
-            if stream.view().last_live() <= *after {
+            let max = allowance.for_stream(reply);
+            if stream.view().last_live() <= *after || max == 0 {
                 return;
             }
             if reply.proto() == Proto::Resp2 {
                 reply.array(2);
             }
             reply.bulk(key);
-            reply_entries(reply, stream.range(from, StreamId::MAX), request.count);
+            let (mark, mut count) = (reply.deferred(), 0);
+            for entry in stream.range(from, StreamId::MAX).take(max) {
+                if !allowance.take(reply, count) {
+                    break;
+                }
+                reply_entry(reply, &entry);
+                count += 1;
+            }
+            reply.finish_array(mark, count);
             replied += 1;
         })?;
     }

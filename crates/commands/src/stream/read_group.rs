@@ -4,8 +4,8 @@ use super::effects::{ClaimedEntry, log_claims, log_consumer, log_group};
 use super::id::parse_strict;
 use super::read_options::Request;
 use super::{
-    BLOCK, CONSUMER, GROUP, STREAMS, group_missing_at, keys_after_streams, millis, reply_entry, reply_id,
-    reply_id_and_fields,
+    BLOCK, CONSUMER, GROUP, MAXCOUNT, MAXSIZE, STREAMS, group_missing_at, keys_after_streams, millis,
+    reply_entry, reply_id, reply_id_and_fields,
 };
 use crate::prelude::*;
 use std::time::Duration;
@@ -22,6 +22,8 @@ pub(super) const COMMANDS: &[TableEntry] =
         .args(&[
             Arg::block("group-block", &[GROUP, CONSUMER]).after("GROUP"),
             COUNT,
+            MAXCOUNT,
+            MAXSIZE,
             BLOCK,
             Arg::integer("min-idle-time").option("CLAIM").since("8.4.0"),
             Arg::flag("NOACK"),
@@ -56,10 +58,10 @@ struct Delivered {
     earliest: Option<u64>,
 }
 
-/// `XREADGROUP GROUP group consumer [COUNT count] [BLOCK ms] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...]
-/// id [id ...]`
+/// `XREADGROUP GROUP group consumer [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK ms] [CLAIM min-idle-time]
+/// [NOACK] STREAMS key [key ...] id [id ...]`
 fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let request = Request::parse(ctx, args, true)?;
+    let mut request = Request::parse(ctx, args, true)?;
     let Some(group_at) = request.group else { return Err(Error::SYNTAX) };
     let (group, consumer) = (args.at(group_at), args.at(group_at + 1));
     let mut sources = Vec::with_capacity(request.keys.len());
@@ -74,7 +76,7 @@ fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let edited = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
             let mut delivered = Delivered::default();
             if let Some((stream, ref mut group)) = stream.view_and_group(group) {
-                deliver(stream, group, (key, consumer), source, &request, now, reply, &mut delivered);
+                deliver(stream, group, (key, consumer), source, &mut request, now, reply, &mut delivered);
                 (delivered.last, delivered.read) = (group.last, group.entries_read);
             }
             delivered
@@ -138,7 +140,7 @@ fn deliver(
     group: &mut Group,
     (key, consumer): (&[u8], &[u8]),
     source: Source,
-    request: &Request,
+    request: &mut Request,
     now: u64,
     reply: &mut Reply<'_>,
     delivered: &mut Delivered,
@@ -148,7 +150,10 @@ fn deliver(
         group.add_consumer(consumer, now)
     });
     group.at_mut(consumer_index).seen = now;
-    let max = if request.count == 0 { usize::MAX } else { request.count as usize };
+    let max = request.allowance.for_stream(reply);
+    if max == 0 {
+        return;
+    }
     let min_idle = request.min_idle.filter(|_| matches!(source, Source::New));
     let claimed =
         min_idle.map_or_else(Vec::new, |min_idle| group.claimable(stream, now.checked_sub(min_idle), max));
@@ -162,9 +167,13 @@ fn deliver(
     }
     reply.bulk(key);
     let mark = reply.deferred();
-    let mut count = claimed.len();
+    let mut count = 0;
     for id in claimed {
         let (Some(entry), Some(before)) = (stream.range(id, id).next(), group.delivery(id)) else { continue };
+        if !request.allowance.take(reply, count) {
+            break;
+        }
+        count += 1;
         reply_with_history(reply, &entry, [now.saturating_sub(before.at), before.count]);
         let count = StreamMeta::next_count(before.count);
         group.deliver(id, consumer_index, now, count);
@@ -175,6 +184,9 @@ fn deliver(
         Source::New => {
             let new = group.last.next().into_iter().flat_map(|first| stream.range(first, StreamId::MAX));
             for entry in new.take(max - count) {
+                if !request.allowance.take(reply, count) {
+                    break;
+                }
                 group.advance(stream, entry.id);
                 delivered.last_changed = true;
                 if min_idle.is_some() {
@@ -200,8 +212,11 @@ fn deliver(
             let first = after.next().unwrap_or(StreamId::MAX);
             let ids: Vec<StreamId> =
                 group.at(consumer_index).pending().range(first..).take(max).copied().collect();
-            count = ids.len();
             for id in ids {
+                if !request.allowance.take(reply, count) {
+                    break;
+                }
+                count += 1;
                 deliver_again(stream, group, (id, consumer_index), now, reply, delivered);
             }
         }

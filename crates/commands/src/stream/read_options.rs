@@ -7,9 +7,39 @@ use std::ops::Range;
 use tanist_keyspace::collections::{Stream, StreamId};
 use tanist_types::Mono;
 
+/// The entries that a reply may still take.
+#[derive(Clone, Copy)]
+pub(super) struct Allowance {
+    /// `COUNT`
+    per_stream: usize,
+    /// `MAXCOUNT`, less the entries so far.
+    left: usize,
+    /// `MAXSIZE`, as the position in the output that the reply ends after.
+    end: usize,
+    has_entry: bool,
+}
+
+impl Allowance {
+    /// Returns the maximum number of entries from the next stream.
+    pub(super) fn for_stream(&self, reply: &Reply<'_>) -> usize {
+        if self.is_full(reply) { 0 } else { self.per_stream.min(self.left) }
+    }
+
+    /// The first entry is sent whatever its size.
+    fn is_full(&self, reply: &Reply<'_>) -> bool {
+        self.has_entry && reply.position() >= self.end
+    }
+
+    /// Counts an entry that is about to follow `earlier` ones of its stream. Returns false if the reply is too long for it.
+    pub(super) fn take(&mut self, reply: &Reply<'_>, earlier: usize) -> bool {
+        let fits = earlier == 0 || !self.is_full(reply);
+        (self.left, self.has_entry) = (self.left - usize::from(fits), true);
+        fits
+    }
+}
+
 pub(super) struct Request {
-    /// Maximum number of entries per stream; zero means all.
-    pub(super) count: u64,
+    pub(super) allowance: Allowance,
     /// `NOACK`: entries do not become pending.
     pub(super) no_ack: bool,
     /// `CLAIM`: pending entries are delivered too if they have been idle for this many milliseconds.
@@ -25,7 +55,15 @@ pub(super) struct Request {
 impl Request {
     /// Parses the arguments of `XREADGROUP` if `grouped`, else of `XREAD`.
     pub(super) fn parse(ctx: &Ctx<'_>, args: Args<'_, '_>, grouped: bool) -> Result<Request, Error> {
-        let mut r = Request { count: 0, no_ack: false, min_idle: None, group: None, keys: 0..0, block: None };
+        let allowance =
+            Allowance { per_stream: usize::MAX, left: usize::MAX, end: usize::MAX, has_entry: false };
+        let positive = |name: &str, text: &[u8]| {
+            parse_size(text)
+                .filter(|n| *n > 0)
+                .ok_or_else(|| Error::new(format!("ERR {name} must be a positive integer")))
+        };
+        let mut r =
+            Request { allowance, no_ack: false, min_idle: None, group: None, keys: 0..0, block: None };
         let mut i = 1;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
@@ -36,7 +74,16 @@ impl Request {
                     i += 1;
                 }
                 () if is(b"COUNT") && more > 0 => {
-                    r.count = u64::try_from(parse_int(args.at(i + 1))?).unwrap_or(0);
+                    let count = usize::try_from(parse_int(args.at(i + 1))?).ok();
+                    r.allowance.per_stream = count.filter(|count| *count > 0).unwrap_or(usize::MAX);
+                    i += 1;
+                }
+                () if is(b"MAXCOUNT") && more > 0 => {
+                    r.allowance.left = positive("MAXCOUNT", args.at(i + 1))?;
+                    i += 1;
+                }
+                () if is(b"MAXSIZE") && more > 0 => {
+                    r.allowance.end = ctx.out.len().saturating_add(positive("MAXSIZE", args.at(i + 1))?);
                     i += 1;
                 }
                 () if is(b"STREAMS") && more > 0 => {
@@ -69,6 +116,9 @@ impl Request {
         }
         if r.keys.is_empty() {
             return Err(Error::SYNTAX);
+        }
+        if r.allowance.per_stream != usize::MAX && r.allowance.left < r.allowance.per_stream {
+            return Err(Error::fixed("ERR MAXCOUNT must be greater than or equal to COUNT"));
         }
         if grouped && r.group.is_none() {
             return Err(Error::fixed("ERR Missing GROUP option for XREADGROUP"));
@@ -152,7 +202,7 @@ pub(super) fn read_streams(args: Args<'_, '_>) -> Range<usize> {
         let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
         i += if is(b"GROUP") {
             3
-        } else if is(b"BLOCK") || is(b"COUNT") || is(b"CLAIM") {
+        } else if is(b"BLOCK") || is(b"COUNT") || is(b"CLAIM") || is(b"MAXCOUNT") || is(b"MAXSIZE") {
             2
         } else if is(b"STREAMS") {
             let rest = args.len() - i - 1;

@@ -14,6 +14,7 @@ pub(super) const COMMANDS: &[TableEntry] =
         .about("Increments a number within bounds, and optionally sets its expiry.", "O(1)")
         .args(&[
             KEY,
+            EXISTENCE.since("9.2.0"),
             Arg::one_of(
                 "increment",
                 &[Arg::double("float").after("BYFLOAT"), Arg::integer("integer").after("BYINT")],
@@ -123,6 +124,8 @@ struct Options<'b> {
     lifetime: Lifetime<'b>,
     /// `ENX`: a key that has an expiry keeps it.
     keeps_expiry: bool,
+    /// `NX` or `XX`: whether the key must exist.
+    must_exist: Option<bool>,
 }
 
 fn argument<N: Number>(name: &str, text: &[u8]) -> Result<N, Error> {
@@ -138,6 +141,7 @@ impl<'b> Options<'b> {
             saturates: false,
             lifetime: Lifetime::Default,
             keeps_expiry: false,
+            must_exist: None,
         };
         let mut words = args.skip(2).iter();
         while let Some(word) = words.next() {
@@ -151,6 +155,7 @@ impl<'b> Options<'b> {
                 _ if is(b"ENX") && o.lifetime != Lifetime::Persist && !o.keeps_expiry => {
                     o.keeps_expiry = true
                 }
+                _ if (is(b"NX") || is(b"XX")) && o.must_exist.is_none() => o.must_exist = Some(is(b"XX")),
                 _ if is(b"SATURATE") && !o.saturates => o.saturates = true,
                 _ if is(b"LBOUND") && o.bounds[0].is_none() => o.bounds[0] = Some(value()?),
                 _ if is(b"UBOUND") && o.bounds[1].is_none() => o.bounds[1] = Some(value()?),
@@ -182,7 +187,7 @@ impl<'b> Options<'b> {
     }
 }
 
-/// `INCREX key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [EX s | PX ms | EXAT s |
+/// `INCREX key [NX | XX] [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [EX s | PX ms | EXAT s |
 /// PXAT ms | PERSIST] [ENX]`
 fn increx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(args)?;
@@ -192,7 +197,8 @@ fn increx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
 }
 
-/// Replies with the new value and the increment that was applied. A sum beyond a bound changes nothing, unless it saturates.
+/// Replies with the new value and the increment that was applied. A failed condition changes nothing, nor does a sum
+/// beyond a bound unless it saturates.
 fn increment<N: Number>(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, by: N) -> Outcome {
     let ([lower, upper], until) = (options.bounds::<N>()?, options.lifetime.until(ctx, 1)?);
     if options.keeps_expiry && until.is_none() {
@@ -212,7 +218,8 @@ fn increment<N: Number>(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options
     });
     let new = sum
         .or_else(|side| options.saturates.then_some(if side.is_lt() { lower } else { upper }).ok_or(()))
-        .ok();
+        .ok()
+        .filter(|_| options.must_exist.is_none_or(|must| must == old.is_some()));
     let applied = new.map_or(Ok(N::ZERO), |new| new.minus(before))?;
     let expiry = match (until, options.lifetime) {
         (Some(at), _) if !(options.keeps_expiry && expires) => Expiry::At(at),

@@ -4,8 +4,9 @@
 //! All commands are supported by Redis 8 and Valkey 9. Consumer groups and producers are part of a `RESTORE` payload, because no
 //! command can set when a consumer was last active, or add a pending entry that was deleted from the stream.
 
-use super::stream;
+use super::{bloom, stream};
 use crate::optional::optional;
+use tanist_keyspace::collections::bloom::{BloomFilter, Chunk};
 use tanist_keyspace::collections::{
     Collection, ListNode, Pair, Stream, StreamEntry, StreamExtras, Value, stream_node_entries,
 };
@@ -19,7 +20,7 @@ const MAX_ELEMENTS: usize = 64;
 /// Length in bytes at which a command gets no more elements.
 const MAX_COMMAND: usize = 64 << 10;
 
-/// Encodes the parts of a snapshot. Only the elements of one command are buffered.
+/// Encodes the parts of a snapshot. Only the arguments of one command are buffered.
 #[derive(Debug, Default)]
 pub struct CommandEncoder {
     /// Longer strings are divided among several commands.
@@ -32,6 +33,8 @@ pub struct CommandEncoder {
     pending: Elements,
     /// Commands that follow the pending one: expiry times of its fields.
     field_expiries: Vec<u8>,
+    /// The pieces of a document so far. Other commands may be sent between two pieces, so it is appended at its end.
+    text: Vec<u8>,
 }
 
 /// Elements of a collection that are not in the output yet.
@@ -64,8 +67,11 @@ impl CommandEncoder {
             SnapshotPart::Entry(entry) => self.put_entry(entry, out),
             SnapshotPart::Begin(head) => {
                 self.begin(head.key, head.expiry);
-                if let CollectionInfo::Stream(stream) = head.outline {
-                    put_groups(&self.key, stream, out);
+                match head.outline {
+                    CollectionInfo::Stream(stream) => put_groups(&self.key, stream, out),
+                    CollectionInfo::Document(document) => self.text.reserve_exact(document.root().text_len()),
+                    CollectionInfo::BloomFilter(filter) => self.put_empty_filter(filter, out),
+                    _ => {}
                 }
             }
             SnapshotPart::Piece(piece) => self.put_piece(piece, out),
@@ -133,6 +139,11 @@ impl CommandEncoder {
                     put_stream_ids(key, stream, out);
                 }
             }
+            ValueRef::Document(document) => self.text = document.root().to_text(),
+            ValueRef::BloomFilter(filter) => {
+                self.put_empty_filter(filter, out);
+                filter.chunks_from(0).for_each(|chunk| self.put_bits(chunk, out));
+            }
         }
         self.end(out);
     }
@@ -160,6 +171,19 @@ impl CommandEncoder {
             Piece::StreamNode(base, pack) => {
                 stream_node_entries(base, pack).for_each(|entry| put_stream_entry(&self.key, &entry, out));
             }
+            Piece::Text(text) => self.text.extend_from_slice(text),
+            Piece::Bits(chunk) => self.put_bits(chunk, out),
+        }
+    }
+
+    fn put_empty_filter(&self, filter: &BloomFilter, out: &mut Vec<u8>) {
+        encode_command(out, &[b"BF.LOADCHUNK", &self.key, b"1", &bloom::header(filter)]);
+    }
+
+    fn put_bits(&self, Chunk { position, bytes, .. }: Chunk<'_>, out: &mut Vec<u8>) {
+        if bytes.iter().any(|byte| *byte != 0) {
+            let cursor = (1 + position + bytes.len()).to_string();
+            encode_command(out, &[b"BF.LOADCHUNK", &self.key, cursor.as_bytes(), bytes]);
         }
     }
 
@@ -171,6 +195,9 @@ impl CommandEncoder {
 
     fn end(&mut self, out: &mut Vec<u8>) {
         self.flush(out);
+        if !self.text.is_empty() {
+            encode_command(out, &[b"JSON.SET", &self.key, b"$", &std::mem::take(&mut self.text)]);
+        }
         if let Some(at) = self.expiry {
             encode_command(out, &[b"PEXPIREAT", &self.key, itoa::Buffer::new().format(at.0).as_bytes()]);
         }

@@ -1,10 +1,13 @@
 //! Type names, snapshot encoding and digests of values. There is one file per data type; this one dispatches
 //! by type.
 
+mod bloom;
 pub mod commands;
 pub mod digest;
 pub(crate) mod hash;
+mod json;
 mod list;
+mod module;
 pub mod payloads;
 mod pending;
 pub mod pieces;
@@ -13,12 +16,14 @@ mod sorted_set;
 mod stream;
 mod ziplist;
 
+pub(crate) use bloom::{from_header as bloom_from_header, header as bloom_header};
+
 use crate::values::digest::Digest;
 use std::fmt;
 use tanist_config::ServerConfig;
 use tanist_config::choice::RdbVersionCheck;
-use tanist_keyspace::collections::{Hash, List, Listpack, Set, SortedSet, Stream, StreamExtras, Value};
-use tanist_keyspace::{EncodingPolicy, Keyspace, Object, StrRef, ValueRef};
+use tanist_keyspace::collections::{Hash, List, Listpack, Set, SortedSet, StreamExtras, Value};
+use tanist_keyspace::{EncodingPolicy, Keyspace, Object, StrRef, Typed, ValueRef};
 use tanist_rdb::{Encoder, NewerVersions, Part, RdbVersion, Str, TypeCode};
 
 /// Returns the name of a value's type for `TYPE`.
@@ -30,6 +35,8 @@ pub fn type_name(value: ValueRef<'_>) -> &'static str {
         ValueRef::Hash(_) => "hash",
         ValueRef::SortedSet(_) => "zset",
         ValueRef::Stream(_) => "stream",
+        ValueRef::Document(_) => "ReJSON-RL",
+        ValueRef::BloomFilter(_) => "MBbloom--",
     }
 }
 
@@ -43,6 +50,7 @@ pub fn kind(value: ValueRef<'_>, version: RdbVersion) -> TypeCode {
         ValueRef::Hash(hash) => hash::kind(hash, version),
         ValueRef::SortedSet(set) => sorted_set::kind(set),
         ValueRef::Stream(stream) => stream::kind(stream, version),
+        ValueRef::Document(_) | ValueRef::BloomFilter(_) => TypeCode::MODULE_2,
     }
 }
 
@@ -55,6 +63,8 @@ pub fn encode(value: ValueRef<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
         ValueRef::Hash(hash) => hash::encode(hash, kind, to),
         ValueRef::SortedSet(set) => sorted_set::encode(set, to),
         ValueRef::Stream(stream) => stream::encode(stream, kind, to),
+        ValueRef::Document(document) => json::encode(document, to),
+        ValueRef::BloomFilter(filter) => bloom::encode(filter, to),
     }
 }
 
@@ -132,6 +142,7 @@ pub fn add_to_digest(digest: &mut Digest, value: ValueRef<'_>) {
         ValueRef::Set(_) => 2,
         ValueRef::SortedSet(_) => 3,
         ValueRef::Hash(_) => 4,
+        ValueRef::Document(_) | ValueRef::BloomFilter(_) => 5,
         ValueRef::Stream(_) => 6,
     };
     digest.mix(&number.to_be_bytes());
@@ -142,6 +153,11 @@ pub fn add_to_digest(digest: &mut Digest, value: ValueRef<'_>) {
         ValueRef::SortedSet(set) => sorted_set::add_to_digest(digest, set),
         ValueRef::Hash(hash) => hash::add_to_digest(digest, hash),
         ValueRef::Stream(stream) => stream::add_to_digest(digest, stream),
+        ValueRef::Document(document) => digest.mix(&document.root().to_text()),
+        ValueRef::BloomFilter(filter) => {
+            digest.mix(&bloom::header(filter));
+            filter.chunks_from(0).for_each(|chunk| digest.mix(chunk.bytes));
+        }
     }
 }
 
@@ -159,80 +175,88 @@ impl fmt::Display for Malformed {
 #[derive(Debug)]
 pub struct Builder {
     kind: TypeCode,
-    object: Object,
-    /// Used instead of `object` for streams.
-    stream: Option<Box<stream::StreamBuilder>>,
+    partial: Partial,
+}
+
+#[derive(Debug)]
+enum Partial {
+    List(List),
+    Set(Set),
+    Hash(Hash),
+    SortedSet(SortedSet),
+    Stream(Box<stream::StreamBuilder>),
+    Module(Box<module::ModuleBuilder>),
 }
 
 impl Builder {
     /// Creates a builder for type code `kind`; `None` if it is not a collection.
     pub fn new(kind: TypeCode) -> Option<Builder> {
-        let object = match kind {
+        let partial = match kind {
             TypeCode::LIST
             | TypeCode::LIST_ZIPLIST
             | TypeCode::LIST_QUICKLIST
-            | TypeCode::LIST_QUICKLIST_2 => Object::List(List::default()),
-            TypeCode::SET | TypeCode::SET_INTSET | TypeCode::SET_LISTPACK => Object::Set(Set::default()),
+            | TypeCode::LIST_QUICKLIST_2 => Partial::List(List::default()),
+            TypeCode::SET | TypeCode::SET_INTSET | TypeCode::SET_LISTPACK => Partial::Set(Set::default()),
             TypeCode::HASH
             | TypeCode::HASH_ZIPMAP
             | TypeCode::HASH_ZIPLIST
             | TypeCode::HASH_LISTPACK
             | TypeCode::HASH_EXPIRING
             | TypeCode::HASH_METADATA
-            | TypeCode::HASH_LISTPACK_EX => Object::Hash(Hash::default()),
+            | TypeCode::HASH_LISTPACK_EX => Partial::Hash(Hash::default()),
             TypeCode::ZSET | TypeCode::ZSET_2 | TypeCode::ZSET_ZIPLIST | TypeCode::ZSET_LISTPACK => {
-                Object::SortedSet(SortedSet::default())
+                Partial::SortedSet(SortedSet::default())
             }
             TypeCode::STREAM_LISTPACKS
             | TypeCode::STREAM_LISTPACKS_2
             | TypeCode::STREAM_LISTPACKS_3
             | TypeCode::STREAM_LISTPACKS_4
-            | TypeCode::STREAM_LISTPACKS_5 => Object::Stream(Stream::default()),
+            | TypeCode::STREAM_LISTPACKS_5 => Partial::Stream(Box::default()),
+            TypeCode::MODULE_2 => Partial::Module(Box::default()),
             _ => return None,
         };
-        let stream = matches!(object, Object::Stream(_)).then(Box::default);
-        Some(Builder { kind, object, stream })
+        Some(Builder { kind, partial })
     }
 
     /// Prepares for this number of parts.
     pub fn reserve(&mut self, parts: usize, policy: &EncodingPolicy) {
-        match &mut self.object {
-            Object::Set(set) => set.reserve(parts, policy),
-            Object::Hash(hash) => hash.reserve(parts, policy),
-            Object::SortedSet(set) => set.reserve(parts, policy),
-            Object::List(_) | Object::Stream(_) => {}
+        match &mut self.partial {
+            Partial::Set(set) => set.reserve(parts, policy),
+            Partial::Hash(hash) => hash.reserve(parts, policy),
+            Partial::SortedSet(set) => set.reserve(parts, policy),
+            Partial::List(_) | Partial::Stream(_) | Partial::Module(_) => {}
         }
     }
 
     /// Adds the next part. Untrusted bytes are fully validated.
     pub fn push(&mut self, part: Part<'_>, policy: &EncodingPolicy) -> Result<(), Malformed> {
-        if let Some(stream) = &mut self.stream {
-            stream.own_window = Some(policy.id_window);
-            return stream.push(part);
-        }
-        match &mut self.object {
-            Object::List(list) => list::push(list, self.kind, part, policy),
-            Object::Set(set) => set::push(set, self.kind, part, policy),
-            Object::Hash(hash) => hash::push(hash, self.kind, part, policy),
-            Object::SortedSet(set) => sorted_set::push(set, self.kind, part, policy),
-            Object::Stream(_) => Err(UNEXPECTED),
+        match &mut self.partial {
+            Partial::List(list) => list::push(list, self.kind, part, policy),
+            Partial::Set(set) => set::push(set, self.kind, part, policy),
+            Partial::Hash(hash) => hash::push(hash, self.kind, part, policy),
+            Partial::SortedSet(set) => sorted_set::push(set, self.kind, part, policy),
+            Partial::Stream(stream) => {
+                stream.own_window = Some(policy.id_window);
+                stream.push(part)
+            }
+            Partial::Module(module) => module.push(part, policy.seed),
         }
     }
 
     /// Returns the collection; `None` if it is empty, since old servers could save keys with empty
     /// collections.
     pub fn finish(self) -> Result<Option<Object>, Malformed> {
-        if let Some(stream) = self.stream {
-            return Ok(Some(Object::Stream(stream.finish()?)));
+        fn unless_empty<T: Typed>(collection: T) -> Option<Object> {
+            (!collection.is_empty()).then(|| collection.into())
         }
-        let empty = match &self.object {
-            Object::List(list) => tanist_keyspace::Collection::is_empty(list),
-            Object::Set(set) => tanist_keyspace::Collection::is_empty(set),
-            Object::Hash(hash) => tanist_keyspace::Collection::is_empty(hash),
-            Object::SortedSet(set) => tanist_keyspace::Collection::is_empty(set),
-            Object::Stream(_) => false,
-        };
-        Ok((!empty).then_some(self.object))
+        Ok(match self.partial {
+            Partial::List(list) => unless_empty(list),
+            Partial::Set(set) => unless_empty(set),
+            Partial::Hash(hash) => unless_empty(hash),
+            Partial::SortedSet(set) => unless_empty(set),
+            Partial::Stream(stream) => Some(stream.finish()?.into()),
+            Partial::Module(module) => Some(module.finish()?),
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::commands::CommandEncoder;
 use super::{Builder, Malformed, dump_for, pending};
 use tanist_keyspace::collections::Seed;
-use tanist_keyspace::{EncodingPolicy, Object, ValueRef};
+use tanist_keyspace::{EncodingPolicy, ValueRef};
 use tanist_rdb::{Part, Payload, RdbVersion, Str};
 
 const INVALID: Malformed = Malformed("invalid payload");
@@ -26,13 +26,7 @@ fn with_value<R>(payload: &[u8], seed: u64, visit: impl FnOnce(ValueRef<'_>) -> 
     while let Some(part) = payload.next_part().map_err(|_| INVALID)? {
         builder.push(part, &policy)?;
     }
-    Ok(visit(match &builder.finish()?.ok_or(INVALID)? {
-        Object::List(list) => ValueRef::List(list),
-        Object::Set(set) => ValueRef::Set(set),
-        Object::Hash(hash) => ValueRef::Hash(hash),
-        Object::SortedSet(set) => ValueRef::SortedSet(set),
-        Object::Stream(stream) => ValueRef::Stream(stream),
-    }))
+    Ok(visit(builder.finish()?.ok_or(INVALID)?.as_value()))
 }
 
 /// Returns short commands that create a collection or a long string under a key that does not exist. `seed` is random.

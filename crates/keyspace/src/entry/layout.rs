@@ -20,6 +20,8 @@ pub(crate) const SET: u8 = 6;
 pub(crate) const HASH: u8 = 7;
 pub(crate) const SORTED_SET: u8 = 8;
 pub(crate) const STREAM: u8 = 9;
+pub(crate) const DOCUMENT: u8 = 10;
+pub(crate) const BLOOM_FILTER: u8 = 11;
 pub(super) const HAS_EXPIRY: u8 = 0b01_0000;
 /// The key length has four bytes instead of one. Always set for collections, which aligns them.
 pub(super) const WIDE: u8 = 0b10_0000;
@@ -113,6 +115,8 @@ pub(super) const fn repr_of(object: &Object) -> u8 {
         Object::Hash(_) => HASH,
         Object::SortedSet(_) => SORTED_SET,
         Object::Stream(_) => STREAM,
+        Object::Document(_) => DOCUMENT,
+        Object::BloomFilter(_) => BLOOM_FILTER,
     }
 }
 

@@ -26,10 +26,12 @@ mod owned;
 use crate::access::Access;
 use crate::object::with_collection;
 use crate::value::{Encoding, SharedStr, StrRef, ValueRef};
+pub(crate) use layout::{
+    BLOOM_FILTER, DOCUMENT, Form, HASH, LIST, MAX_INLINE_STRING, SET, SORTED_SET, STREAM,
+};
 use layout::{
     EMBSTR, HAS_EXPIRY, INT, KEY_AT, KINDS, LONG, REPR, SHARED, SHORT, WIDE, expiry_at, field_at, is_object,
 };
-pub(crate) use layout::{Form, HASH, LIST, MAX_INLINE_STRING, SET, SORTED_SET, STREAM};
 pub(crate) use owned::EntryMut;
 pub use owned::OwnedEntry;
 use std::marker::PhantomData;
@@ -219,6 +221,8 @@ impl<'a> Entry<'a> {
                 HASH => ValueRef::Hash(pointer.cast::<Hash>().as_ref()),
                 SORTED_SET => ValueRef::SortedSet(pointer.cast::<SortedSet>().as_ref()),
                 STREAM => ValueRef::Stream(pointer.cast::<Stream>().as_ref()),
+                DOCUMENT => ValueRef::Document(pointer.cast().as_ref()),
+                BLOOM_FILTER => ValueRef::BloomFilter(pointer.cast().as_ref()),
                 _ => unreachable!("no kind has this number"),
             }
         }

@@ -1,8 +1,9 @@
 //! Creating, changing and freeing entries. See [`super`] for their layout.
 
 use super::layout::{
-    EMBSTR, Form, HAS_EXPIRY, HASH, INT, KEY_AT, KINDS, LIST, LONG, MAX_INLINE_STRING, MAX_KEY, REPR, SET,
-    SHARED, SHORT, SORTED_SET, STREAM, WIDE, expiry_at, field_at, is_object, kind_of, to_long,
+    BLOOM_FILTER, DOCUMENT, EMBSTR, Form, HAS_EXPIRY, HASH, INT, KEY_AT, KINDS, LIST, LONG,
+    MAX_INLINE_STRING, MAX_KEY, REPR, SET, SHARED, SHORT, SORTED_SET, STREAM, WIDE, expiry_at, field_at,
+    is_object, kind_of, to_long,
 };
 use super::{Entry, EntryPtr, External};
 use crate::access::Access;
@@ -182,6 +183,8 @@ impl OwnedEntry {
                 Object::Hash(hash) => pointer.cast().write(hash),
                 Object::SortedSet(set) => pointer.cast().write(set),
                 Object::Stream(stream) => pointer.cast().write(stream),
+                Object::Document(document) => pointer.cast().write(document),
+                Object::BloomFilter(filter) => pointer.cast().write(filter),
             }
         }
     }
@@ -209,6 +212,8 @@ impl OwnedEntry {
                 HASH => Object::Hash(pointer.cast().read()),
                 SORTED_SET => Object::SortedSet(pointer.cast().read()),
                 STREAM => Object::Stream(pointer.cast().read()),
+                DOCUMENT => Object::Document(pointer.cast().read()),
+                BLOOM_FILTER => Object::BloomFilter(pointer.cast().read()),
                 _ => unreachable!("no kind has this number"),
             };
             let header = self.entry().access().bits() << 8 | u32::from(kind & !REPR | INT);

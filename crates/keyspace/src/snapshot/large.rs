@@ -1,16 +1,16 @@
 //! Large collections of a snapshot, emitted one after the other, in pieces.
 //!
 //! A large collection is added when the snapshot's walk reaches it, or earlier if it is about to change. The
-//! walk then skips its entry. For a list or stream the snapshot gets a copy that shares the nodes. A set,
-//! hash or sorted set stays in the keyspace and is tracked: its table saves the old values of changed
+//! walk then skips its entry. For a list, stream, document or filter, the snapshot gets a copy that shares the
+//! nodes. A set, hash or sorted set stays in the keyspace and is tracked: its table saves the old values of changed
 //! elements. If its entry is renamed or moved, the new location is recorded; if it is removed, the snapshot
 //! takes ownership.
 //!
 //! Invariant: a [`Location::Live`] leads to the tracked collection with that id.
 
 use super::part::{
-    CollectionHead, CollectionInfo, Piece, SnapshotPart, emit_nodes, emit_table, freeze, node_info,
-    table_info, tracked_mut, tracker_bytes,
+    CollectionHead, CollectionInfo, NextPiece, Piece, SnapshotPart, emit_nodes, emit_table, freeze,
+    node_info, table_info, tracked_mut, tracker_bytes,
 };
 use crate::access::Access;
 use crate::databases::Databases;
@@ -36,12 +36,11 @@ struct Large {
     key: Box<[u8]>,
     expiry: Option<UnixMs>,
     access: Access,
-    /// Type and size when the snapshot began, if it has a hash table; `None` for lists and streams.
+    /// Type and size when the snapshot began, if it has a hash table; `None` for the others.
     table: Option<CollectionInfo<'static>>,
     location: Location,
     begun: bool,
-    /// Number of emitted nodes.
-    nodes: usize,
+    next: NextPiece,
     /// Its part of [`LargeCollections::bytes`].
     bytes: usize,
 }
@@ -99,7 +98,20 @@ impl LargeCollections {
         let (key, expiry, access, table) =
             (view.key().into(), view.expiry(), view.access(), table_info(view));
         let bytes = tracker_bytes(view);
-        self.add(id, Large { db, key, expiry, access, table, location, begun: false, nodes: 0, bytes });
+        self.add(
+            id,
+            Large {
+                db,
+                key,
+                expiry,
+                access,
+                table,
+                location,
+                begun: false,
+                next: NextPiece::default(),
+                bytes,
+            },
+        );
     }
 
     /// Adds a collection that the walk has found in database `db`. `now` is the database's current index, or
@@ -126,7 +138,20 @@ impl LargeCollections {
         let (key, expiry, access, table) =
             (view.key().into(), view.expiry(), view.access(), table_info(view));
         let location = Location::Owned(entry);
-        self.add(id, Large { db, key, expiry, access, table, location, begun: false, nodes: 0, bytes });
+        self.add(
+            id,
+            Large {
+                db,
+                key,
+                expiry,
+                access,
+                table,
+                location,
+                begun: false,
+                next: NextPiece::default(),
+                bytes,
+            },
+        );
     }
 
     fn add(&mut self, id: u64, large: Large) {
@@ -267,7 +292,7 @@ impl Large {
     ) -> (EmitProgress, usize) {
         match (&mut self.location, self.table) {
             (Location::Owned(entry), None) => {
-                (emit_nodes(entry.entry(), &mut self.nodes, budget, emit), self.bytes)
+                (emit_nodes(entry.entry(), &mut self.next, budget, emit), self.bytes)
             }
             (Location::Owned(entry), Some(outline)) => {
                 let progress = emit_table(&mut entry.entry_mut(), outline, budget, emit);

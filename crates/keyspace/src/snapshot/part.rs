@@ -3,10 +3,12 @@
 use crate::access::Access;
 use crate::entry::{Entry, EntryMut, Form, OwnedEntry};
 use crate::value::ValueRef;
+use tanist_collections::bloom::{BloomFilter, Chunk};
 use tanist_collections::{
     Collection, EmitProgress, Encoding, Hash, List, ListNode, Listpack, Pair, Set, SnapshotTable, SortedSet,
     Stream, StreamId, TableElement, Value,
 };
+use tanist_json::{Document, TextCursor};
 use tanist_types::UnixMs;
 
 /// An entry, or part of one.
@@ -54,6 +56,10 @@ pub enum CollectionInfo<'a> {
     /// A stream, whose nodes are emitted in order as [`Piece::StreamNode`]s. Read groups and ids from the
     /// stream itself.
     Stream(&'a Stream),
+    /// A JSON document, emitted as [`Piece::Text`].
+    Document(&'a Document),
+    /// A Bloom filter, emitted as [`Piece::Bits`].
+    BloomFilter(&'a BloomFilter),
 }
 
 /// A piece of a large collection. Elements of hash tables come in no particular order.
@@ -69,6 +75,18 @@ pub enum Piece<'a> {
     ListNode(ListNode<'a>),
     /// A node of a stream.
     StreamNode(StreamId, &'a Listpack),
+    /// The next part of a document's compact text.
+    Text(&'a [u8]),
+    /// The next part of a filter's bitmaps.
+    Bits(Chunk<'a>),
+}
+
+/// Where the pieces of a collection without a hash table continue.
+#[derive(Default, Debug)]
+pub(super) struct NextPiece {
+    /// The index of a node, or a position in a filter's bitmaps.
+    index: usize,
+    text: TextCursor,
 }
 
 /// Whether an entry is a collection of more than `piece_threshold` bytes that can be emitted in pieces.
@@ -77,7 +95,7 @@ pub(super) fn is_large(entry: Entry<'_>, piece_threshold: usize) -> bool {
     let has_pieces = match entry.value() {
         ValueRef::Str(_) => false,
         ValueRef::List(list) => list.encoding() == Encoding::Quicklist,
-        ValueRef::Stream(_) => true,
+        ValueRef::Stream(_) | ValueRef::Document(_) | ValueRef::BloomFilter(_) => true,
         _ => tracked(entry).is_some(),
     };
     let expands = || matches!(entry.value(), ValueRef::List(list) if list.expanded_bytes() > piece_threshold);
@@ -90,7 +108,7 @@ fn tracked<'a>(entry: Entry<'a>) -> Option<&'a dyn SnapshotTable> {
         ValueRef::Set(set) => set.tracked(),
         ValueRef::Hash(hash) => hash.tracked(),
         ValueRef::SortedSet(set) => set.tracked(),
-        ValueRef::Str(_) | ValueRef::List(_) | ValueRef::Stream(_) => None,
+        _ => None,
     }
 }
 
@@ -100,7 +118,7 @@ pub(super) fn tracked_mut<'e>(entry: &'e mut EntryMut<'_>) -> Option<&'e mut dyn
         ValueRef::Set(_) => entry.collection_mut::<Set>()?.tracked_mut(),
         ValueRef::Hash(_) => entry.collection_mut::<Hash>()?.tracked_mut(),
         ValueRef::SortedSet(_) => entry.collection_mut::<SortedSet>()?.tracked_mut(),
-        ValueRef::Str(_) | ValueRef::List(_) | ValueRef::Stream(_) => None,
+        _ => None,
     }
 }
 
@@ -123,20 +141,22 @@ pub(super) fn table_info(entry: Entry<'_>) -> Option<CollectionInfo<'static>> {
             Some(CollectionInfo::Hash { fields: hash.len(), expiring: hash.expiring() > 0 })
         }
         ValueRef::SortedSet(set) => Some(CollectionInfo::SortedSet(set.len())),
-        ValueRef::Str(_) | ValueRef::List(_) | ValueRef::Stream(_) => None,
-    }
-}
-
-/// Type and size of a list or stream.
-pub(super) fn node_info(entry: Entry<'_>) -> Option<CollectionInfo<'_>> {
-    match entry.value() {
-        ValueRef::List(list) => Some(CollectionInfo::List(list)),
-        ValueRef::Stream(stream) => Some(CollectionInfo::Stream(stream)),
         _ => None,
     }
 }
 
-/// Returns a copy of a list or stream that shares its nodes, and the bytes that the copy takes without them.
+/// Type and size of a collection without a hash table.
+pub(super) fn node_info(entry: Entry<'_>) -> Option<CollectionInfo<'_>> {
+    match entry.value() {
+        ValueRef::List(list) => Some(CollectionInfo::List(list)),
+        ValueRef::Stream(stream) => Some(CollectionInfo::Stream(stream)),
+        ValueRef::Document(document) => Some(CollectionInfo::Document(document)),
+        ValueRef::BloomFilter(filter) => Some(CollectionInfo::BloomFilter(filter)),
+        _ => None,
+    }
+}
+
+/// Returns a copy of a collection without a hash table that shares its nodes, and the bytes that the copy takes without them.
 pub(super) fn freeze(entry: &mut EntryMut<'_>) -> Option<(OwnedEntry, usize)> {
     let (object, bytes) = match entry.entry().value() {
         ValueRef::List(_) => {
@@ -149,6 +169,8 @@ pub(super) fn freeze(entry: &mut EntryMut<'_>) -> Option<(OwnedEntry, usize)> {
             let bytes = stream.frozen_bytes();
             (stream.into(), bytes)
         }
+        ValueRef::Document(document) => (document.clone().into(), 0),
+        ValueRef::BloomFilter(filter) => (filter.clone().into(), 0),
         _ => return None,
     };
     let entry = entry.entry();
@@ -176,17 +198,17 @@ pub(super) fn emit_table(
     })
 }
 
-/// Emits more nodes of a list or stream, of about `budget` bytes, from index `next` on, which is advanced.
+/// Emits about `budget` bytes of a collection without a hash table, and advances `next`.
 pub(super) fn emit_nodes(
     entry: Entry<'_>,
-    next: &mut usize,
+    NextPiece { index: next, text: cursor }: &mut NextPiece,
     budget: usize,
     emit: &mut dyn FnMut(Piece<'_>),
 ) -> EmitProgress {
     let (mut left, from) = (budget, *next);
     let mut emit_node = |piece: Piece<'_>, bytes: usize| {
         left = left.saturating_sub(bytes + 16);
-        *next += 1;
+        *next += if let Piece::Bits(chunk) = &piece { chunk.bytes.len() } else { 1 };
         emit(piece);
         left > 0
     };
@@ -200,6 +222,15 @@ pub(super) fn emit_nodes(
         }),
         ValueRef::Stream(stream) => {
             stream.nodes_from(from).all(|(id, pack)| emit_node(Piece::StreamNode(id, pack), pack.bytes()))
+        }
+        ValueRef::BloomFilter(filter) => {
+            filter.chunks_from(from).all(|chunk| emit_node(Piece::Bits(chunk), chunk.bytes.len()))
+        }
+        ValueRef::Document(document) => {
+            let mut text = Vec::new();
+            let is_complete = document.root().write_part(cursor, &mut text, budget);
+            emit_node(Piece::Text(&text), text.len());
+            is_complete
         }
         _ => true,
     };

@@ -16,6 +16,7 @@ pub(crate) mod changed_keys;
 pub(crate) mod describe;
 pub(crate) mod eviction;
 pub(crate) mod expiry_check;
+pub(crate) mod fieldsets;
 mod grace;
 pub(crate) mod held;
 mod http;

@@ -3,6 +3,7 @@
 use crate::clients::acl::User;
 use crate::clients::attachment::{Attachment, Scope, Stage};
 use crate::clients::eviction::Counted;
+use crate::clients::fieldsets::Fieldsets;
 use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
 use crate::clients::names::Names;
@@ -144,6 +145,7 @@ pub(crate) struct Session {
     pub(crate) redirects: bool,
     /// Settings of `CLIENT TRACKING`, if it is on.
     pub(crate) tracking: Option<Box<Tracking>>,
+    pub(crate) fieldsets: Option<Box<Fieldsets>>,
     pub(crate) waiting: Option<Waiting>,
     /// Set from the delay of a command until it is tried again.
     pub(crate) ticket: Option<super::waiting::Ticket>,
@@ -222,6 +224,7 @@ impl Session {
             readonly: false,
             redirects: false,
             tracking: None,
+            fieldsets: None,
             waiting: None,
             ticket: None,
             read: None,
@@ -385,6 +388,7 @@ impl Session {
             + self.queued_memory()
             + names
             + prefixes
+            + self.fieldsets.as_ref().map_or(0, |fieldsets| fieldsets.memory())
             + self.watched.memory()
     }
 

@@ -1,19 +1,19 @@
 //! Collects the table entries from the files with handlers, for a new node. A new file of the node is added here.
 
 use super::{
-    acl, client, cluster, command_info, config, connection, database, debug, docs, hot_keys, info, latency,
-    memory, migrate, monitor, persistence, pubsub, replication, script, server, shutdown, slowlog,
+    acl, client, cluster, command_info, config, connection, database, debug, docs, himport, hot_keys, info,
+    latency, memory, migrate, monitor, persistence, pubsub, replication, script, server, shutdown, slowlog,
     transactions,
 };
 use crate::command::Command;
 use crate::context::{Handler, TableEntry};
-use crate::dispatch::STANDARD_TABLE;
+use crate::dispatch::FULL_TABLE;
 use crate::input::Identity;
 use crate::node::{Node, Seeds};
 use crate::table::{self, CommandTable};
 use std::sync::{Arc, LazyLock};
 use tanist_commands::entry::EntryOf;
-use tanist_config::ServerConfig;
+use tanist_config::{Module, ServerConfig};
 use tanist_types::Now;
 
 /// The node's own commands, by section and by file. They follow the data commands in the table.
@@ -23,6 +23,7 @@ const SECTIONS: &[&[&[TableEntry]]] = &[
     script::FILES,
     &[connection::COMMANDS],
     &[database::COMMANDS],
+    &[himport::COMMANDS],
     &[replication::COMMANDS],
     client::FILES,
     &[
@@ -66,11 +67,18 @@ impl Node {
         // Tests and the simulator create many thousands of nodes.
         static HANDLERS: LazyLock<Box<[Option<Handler>]>> =
             LazyLock::new(|| rows().into_iter().map(|(_, handler)| handler).collect());
-        let table = match &config.lists.renames[..] {
-            [] => Arc::clone(&STANDARD_TABLE),
-            renames => CommandTable::new(&commands(), renames).into(),
-        };
-        Node::with_commands(table, HANDLERS.clone(), config, identity, seeds, now)
+        Node::with_commands(table(&config), HANDLERS.clone(), config, identity, seeds, now)
+    }
+}
+
+/// Returns the commands of a node with this configuration. Each has the same index in all such tables.
+pub(super) fn table(config: &ServerConfig) -> Arc<CommandTable> {
+    static PLAIN: LazyLock<Arc<CommandTable>> =
+        LazyLock::new(|| CommandTable::new(&commands(), &[], &[]).into());
+    match (&config.lists.renames[..], &Vec::from_iter(config.modules())[..]) {
+        ([], []) => Arc::clone(&PLAIN),
+        ([], modules) if modules == Module::ALL => Arc::clone(&FULL_TABLE),
+        (renames, modules) => CommandTable::new(&commands(), renames, modules).into(),
     }
 }
 

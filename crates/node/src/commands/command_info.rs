@@ -187,7 +187,7 @@ fn reply_numbers(reply: &mut Reply<'_>, pairs: &[(&str, i64)]) {
 /// `COMMAND LIST [FILTERBY (MODULE name | ACLCAT category | PATTERN pattern)]`
 fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names: Vec<&str> = match (args.len(), args.get(2), args.get(3), args.get(4)) {
-        (2, ..) => ctx.node.table.all().map(|(_, c)| c.full_name).collect(),
+        (2, ..) => ctx.node.table.offered().map(|c| c.full_name).collect(),
         (5, Some(word), Some(by), Some(what)) if word.eq_ignore_ascii_case(b"filterby") => {
             filtered(ctx, by, what)?
         }
@@ -202,9 +202,13 @@ fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn filtered(ctx: &Ctx<'_>, by: &[u8], what: &[u8]) -> Result<Vec<&'static str>, Error> {
-    let all = ctx.node.table.all().map(|(_, c)| c);
+    let all = ctx.node.table.offered();
     Ok(match by.to_ascii_lowercase().as_slice() {
-        b"module" => Vec::new(),
+        b"module" => {
+            let belongs =
+                |c: &&Command| c.family.module().is_some_and(|module| module.name().as_bytes() == what);
+            all.filter(belongs).map(|c| c.full_name).collect()
+        }
         b"aclcat" => {
             let category = String::from_utf8_lossy(what).to_ascii_lowercase();
             all.filter(|c| c.in_category(&category)).map(|c| c.full_name).collect()

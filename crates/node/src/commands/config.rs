@@ -149,6 +149,9 @@ impl Node {
         if has_moved || self.config.dbfilename != config.dbfilename {
             self.count_keys_as_unsaved();
         }
+        if !config.modules().eq(self.config.modules()) {
+            self.table = super::all::table(&config);
+        }
         self.config = (*config).clone();
         self.configure_cluster(has_moved, now);
         self.refresh_stamp(now);
@@ -159,6 +162,7 @@ impl Node {
         self.stats.command_logs.trim(&self.config);
         self.configure_collections();
         self.repl.configure(&self.config, &mut self.log, now);
+        self.repl.replicas.close_outdated(outs);
         self.commit.leases.configure(&self.config);
         if ends_quorum && self.repl.commits_by_quorum(&self.log) {
             self.end_quorum_commit(outs);

@@ -120,6 +120,7 @@ fn reset(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     s.import_source = false;
     s.readonly = false;
     s.redirects = false;
+    s.fieldsets = None;
     s.become_default(user);
     ctx.reply().simple("RESET");
     Ok(())
@@ -217,6 +218,7 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let id = ctx.session.client_id.0 as i64;
     let zone = ctx.node.config.availability_zone.clone();
     let (mode, version) = (ctx.node.mode(), ctx.node.config.reported_redis_version.word());
+    let modules = Vec::from_iter(ctx.node.config.modules());
     let mut reply = ctx.reply();
     reply.map(7 + usize::from(!zone.is_empty()));
     reply.bulk(b"server");
@@ -232,7 +234,7 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply.bulk(b"role");
     reply.bulk(role.as_bytes());
     reply.bulk(b"modules");
-    reply.array(0);
+    super::server::reply_modules(&mut reply, &modules);
     if !zone.is_empty() {
         reply.bulk(b"availability_zone");
         reply.bulk(zone.as_bytes());

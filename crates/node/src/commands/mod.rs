@@ -11,6 +11,7 @@ pub(crate) mod connection;
 mod database;
 mod debug;
 mod docs;
+mod himport;
 mod hot_keys;
 mod info;
 mod latency;

@@ -2,6 +2,7 @@
 
 use crate::commands::prelude::*;
 use crate::output::LogLevel;
+use tanist_config::Module;
 use tanist_config::choice::Choice;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -83,16 +84,29 @@ fn lolwut(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// `MODULE LIST`: always empty.
+/// `MODULE LIST`
 fn module_list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    ctx.reply().array(0);
+    let modules = Vec::from_iter(ctx.node.config.modules());
+    reply_modules(&mut ctx.reply(), &modules);
     Ok(())
+}
+
+/// Writes the modules whose commands clients have.
+pub(super) fn reply_modules(reply: &mut Reply<'_>, modules: &[Module]) {
+    reply.array(modules.len());
+    for module in modules {
+        reply.map(4);
+        ["name", module.name(), "ver"].into_iter().for_each(|word| reply.bulk_str(word));
+        reply.int(Module::VERSION);
+        ["path", "", "args"].into_iter().for_each(|word| reply.bulk_str(word));
+        reply.array(0);
+    }
 }
 
 /// `MODULE LOAD path [arg ...]`, `MODULE LOADEX path ...`
 fn module_load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let path = String::from_utf8_lossy(args.at(2)).into_owned();
-    ctx.log(LogLevel::Warning, format!("Module {path} is not loaded: modules are not supported"));
+    ctx.log(LogLevel::Warning, format!("Module {path} is not loaded: modules are not supported. For JSON and Bloom filters, set json-commands or bloom-commands"));
     Err(Error::fixed("ERR Error loading the extension. Please check the server logs."))
 }
 
@@ -107,7 +121,7 @@ fn module_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         ctx,
         "MODULE",
         &[
-            ("LIST", "List the loaded modules; always empty."),
+            ("LIST", "List the built-in modules whose commands are turned on."),
             ("LOAD <path> [<arg> ...]", "Not supported: modules cannot be loaded."),
             (
                 "LOADEX <path> [CONFIG <name> <value>] [ARGS <arg> ...]",

@@ -3,16 +3,19 @@
 use crate::clients::session::Session;
 use crate::clients::watch::Multi;
 use crate::commands::prelude::*;
-use crate::dispatch::QueueRun;
+use crate::dispatch::{QueueRun, discarded};
 use crate::node::Node;
+use tanist_commands::conditions;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("multi", 1, Family::Transactions, multi, &[ALWAYS, NO_MULTI])
         .about("Starts a transaction: the next commands are queued.", "O(1)"),
-    TableEntry::new("exec", 1, Family::Transactions, exec, &[CONTROL, SKIP_SLOWLOG, NO_DATA]).about(
-        "Runs the queued commands, unless a watched key has changed.",
-        "The sum for the queued commands",
-    ),
+    TableEntry::new("exec", -1, Family::Transactions, exec, &[CONTROL, SKIP_SLOWLOG, NO_DATA])
+        .about(
+            "Runs the queued commands, unless a watched key has changed or a condition fails.",
+            "The sum for the queued commands",
+        )
+        .args(&[Arg::one_of("condition", CONDITIONS).optional().multiple().since("9.2.0")]),
     TableEntry::new("discard", 1, Family::Transactions, discard, &[ALWAYS])
         .since("2.0.0")
         .about("Discards the queued commands and ends the transaction.", "O(N) for N queued commands"),
@@ -27,6 +30,14 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("unwatch", 1, Family::Transactions, unwatch, &[ALWAYS])
         .since("2.2.0")
         .about("Stops watching all keys.", "O(1)"),
+];
+
+const COMPARISON: &[Arg] = &[Arg::string("key"), Arg::string("value")];
+const CONDITIONS: &[Arg] = &[
+    Arg::block("ifeq", COMPARISON).after("IFEQ"),
+    Arg::block("ifne", COMPARISON).after("IFNE"),
+    Arg::string("missing-key").after("NX"),
+    Arg::string("existing-key").after("XX"),
 ];
 
 const ALWAYS: Flags = Flags::of(&[CONTROL, FAST, ALLOW_BUSY, NO_DATA]);
@@ -51,16 +62,16 @@ fn discard(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// `EXEC`
-fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+/// `EXEC [IFEQ key value | IFNE key value | NX key | XX key ...]`
+fn exec(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let Some(multi) = ctx.session.multi.take() else {
         return Err(Error::EXEC_WITHOUT_MULTI);
     };
     if !ctx.node.clients.expiry_check.is_on() {
-        return run_transaction(ctx, *multi, unwatch_all);
+        return run_transaction(ctx, args, *multi, unwatch_all);
     }
     // RR4: the transaction may have to run again.
-    let (db, outcome) = (ctx.session.db, run_transaction(ctx, Multi::clone(&multi), |_| {}));
+    let (db, outcome) = (ctx.session.db, run_transaction(ctx, args, Multi::clone(&multi), |_| {}));
     if !ctx.node.clients.expiry_check.is_void() {
         unwatch_all(ctx);
         return outcome;
@@ -70,7 +81,12 @@ fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// Runs a transaction unless it has failed. `after_check` is called when the watched keys are not needed any more.
-fn run_transaction(ctx: &mut Ctx<'_>, multi: Multi, after_check: fn(&mut Ctx<'_>)) -> Outcome {
+fn run_transaction(
+    ctx: &mut Ctx<'_>,
+    exec: Args<'_, '_>,
+    multi: Multi,
+    after_check: fn(&mut Ctx<'_>),
+) -> Outcome {
     let changed = ctx.session.watched_key_changed || has_expired_watch(ctx);
     if changed {
         let watched: Vec<_> = ctx.session.watched.keys().cloned().collect();
@@ -80,7 +96,7 @@ fn run_transaction(ctx: &mut Ctx<'_>, multi: Multi, after_check: fn(&mut Ctx<'_>
     if multi.aborted {
         return Err(Error::EXEC_ABORT);
     }
-    if changed {
+    if changed || exec.len() > 1 && !conditions_hold(ctx, exec).map_err(|error| discarded(&error))? {
         ctx.reply().null_array();
         return Ok(());
     }
@@ -90,6 +106,13 @@ fn run_transaction(ctx: &mut Ctx<'_>, multi: Multi, after_check: fn(&mut Ctx<'_>
         QueueRun { now: ctx.now, session: ctx.session, out: ctx.out, outs: ctx.outs, watch: ctx.watch };
     ctx.node.run_queue(&mut run, multi.queue);
     Ok(())
+}
+
+/// Returns whether all conditions hold. An error in any of them counts, whatever their order is.
+#[cold]
+fn conditions_hold(ctx: &mut Ctx<'_>, exec: Args<'_, '_>) -> Result<bool, Error> {
+    let conditions = conditions::parse(exec)?;
+    ctx.with_data(|data| conditions.iter().try_fold(true, |all, condition| Ok(condition.holds(data)? && all)))
 }
 
 /// `WATCH key [key ...]`

@@ -69,7 +69,7 @@ impl Node {
                 }
                 if applier.collects(kind) {
                     applier.record(&mut self.log, &buf[std::mem::take(applied)]);
-                    let failure = self.certain_failure(kind, args, *prepared);
+                    let failure = self.certain_failure(applier, kind, args, *prepared);
                     if let Some(transaction) = applier.collect(kind, &buf[range.clone()], failure) {
                         self.apply_transaction(applier, &transaction, run)?;
                         applier.record(&mut self.log, &transaction.bytes);
@@ -177,7 +177,7 @@ impl Node {
         }
         let (args, prepared) = optional_effect(&self.table, args)
             .map_or((args, prepared), |inner| (inner, self.prepare_one(inner)));
-        let (index, command) = match self.resolve_logged(args, prepared) {
+        let (index, command) = match self.resolve_logged(applier, args, prepared) {
             Ok(found) => found,
             Err(failure) => return self.handle_failure(applier, &failure, run.outs),
         };
@@ -198,29 +198,41 @@ impl Node {
         Ok(())
     }
 
-    /// Looks up a logged command and checks the number of its arguments. Effects have the original names, so these find
+    /// Looks up a logged command and checks its arguments. Effects have the original names, so these find
     /// a renamed command too.
     #[inline]
     fn resolve_logged(
         &self,
+        applier: &Applier,
         args: Args<'_, '_>,
         prepared: Prepared,
     ) -> Result<(CommandIndex, &'static Command), Failure> {
-        let index = prepared.index.or_else(|| self.table.find_logged(args.at(0), self.log.is_replaying));
-        let (index, command) = self.resolve(args, index).map_err(|error| Failure::new(None, error.text()))?;
-        match command.accepts(args.len()) {
-            true => Ok((index, command)),
-            false => Err(Failure::new(Some(command), Error::arity(command.full_name).text())),
+        let (index, command) =
+            self.resolve_in_log(args, prepared.index).map_err(|error| Failure::new(None, error.text()))?;
+        let failure = |error: Error| Failure::new(Some(command), error.text());
+        if !command.accepts(args.len()) {
+            return Err(failure(Error::arity(command.full_name)));
         }
+        if applier.is_foreign {
+            tanist_commands::foreign::check_document(command, args, &self.data, applier.session.db)
+                .map_err(failure)?;
+        }
+        Ok((index, command))
     }
 
     /// Returns how a command of a transaction will fail, if that can be determined without running it.
-    fn certain_failure(&self, kind: Kind, args: Args<'_, '_>, prepared: Prepared) -> Option<Failure> {
+    fn certain_failure(
+        &self,
+        applier: &Applier,
+        kind: Kind,
+        args: Args<'_, '_>,
+        prepared: Prepared,
+    ) -> Option<Failure> {
         if kind != Kind::Other || optional_effect(&self.table, args).is_some() {
             return None;
         }
         let exists = |db: i64| (0..i64::from(self.data.databases())).contains(&db);
-        match self.resolve_logged(args, prepared) {
+        match self.resolve_logged(applier, args, prepared) {
             Ok((_, command)) if command.full_name == "select" && !parse_int(args.at(1)).is_ok_and(exists) => {
                 Some(Failure::new(Some(command), Error::DB_OUT_OF_RANGE.text()))
             }

@@ -107,7 +107,7 @@ impl Node {
     pub(super) fn call_traits(&self, session: &Session, command: &Command, args: Args<'_, '_>) -> CallTraits {
         match &session.multi {
             Some(multi) if command.full_name == "exec" => {
-                let may_read = !session.watched.is_empty() || session.watched_key_changed;
+                let may_read = !session.watched.is_empty() || session.watched_key_changed || args.len() > 1;
                 multi
                     .queue
                     .iter()

@@ -269,7 +269,8 @@ impl Node {
     ) -> bool {
         match &session.multi {
             Some(multi) if command.full_name == "exec" => {
-                multi.queue.iter().any(|q| self.table.reveals_data(q.index, q.args.as_args()))
+                args.len() > 1
+                    || multi.queue.iter().any(|q| self.table.reveals_data(q.index, q.args.as_args()))
             }
             _ => self.table.reveals_data(index, args),
         }
@@ -367,6 +368,7 @@ impl Node {
             // The failure of a transaction reveals a change, too.
             Some(multi)
                 if command.full_name == "exec"
+                    && args.len() == 1
                     && session.watched.is_empty()
                     && !session.watched_key_changed =>
             {

@@ -7,27 +7,44 @@ use crate::table::{CommandIndex, CommandTable};
 use std::sync::{Arc, LazyLock};
 use tanist_resp::Args;
 
-/// The table without `rename-command`. Tests and the simulator create many thousands of nodes.
-pub(crate) static STANDARD_TABLE: LazyLock<Arc<CommandTable>> =
-    LazyLock::new(|| CommandTable::new(&crate::commands::all::commands(), &[]).into());
+/// The table with all modules and without `rename-command`. Tests and the simulator create many thousands of nodes.
+pub(crate) static FULL_TABLE: LazyLock<Arc<CommandTable>> = LazyLock::new(|| {
+    CommandTable::new(&crate::commands::all::commands(), &[], &tanist_config::Module::ALL).into()
+});
 
 /// Returns the command or subcommand of a request, by its standard name.
 ///
 /// # Errors
 /// The reply of a node to an unknown command, or to a wrong number of arguments.
 pub fn find_command(args: Args<'_, '_>) -> Result<&'static Command, Error> {
-    let (_, command) = resolve(&STANDARD_TABLE, args, STANDARD_TABLE.find(args.at(0)))?;
-    if command.accepts(args.len()) { Ok(command) } else { Err(Error::arity(command.full_name)) }
+    let (_, command) = resolve(&FULL_TABLE, args, FULL_TABLE.find(args.at(0)))?;
+    // Only a node knows whether it has a module, and clients find that out with a command that lacks its arguments.
+    if command.accepts(args.len()) || command.family.module().is_some() {
+        Ok(command)
+    } else {
+        Err(Error::arity(command.full_name))
+    }
 }
 
 impl Node {
-    /// Returns the command or subcommand, or the error for an unknown one.
+    /// Returns the command or subcommand, or the error for one that clients lack.
     #[inline]
     pub(crate) fn resolve(
         &self,
         args: Args<'_, '_>,
         index: Option<CommandIndex>,
     ) -> Result<(CommandIndex, &'static Command), Error> {
+        resolve(&self.table, args, index.filter(|index| self.table.is_offered(*index)))
+    }
+
+    /// Like [`Node::resolve`] for a command in a log, which can belong to any module.
+    #[inline]
+    pub(crate) fn resolve_in_log(
+        &self,
+        args: Args<'_, '_>,
+        index: Option<CommandIndex>,
+    ) -> Result<(CommandIndex, &'static Command), Error> {
+        let index = index.or_else(|| self.table.find_logged(args.at(0), self.log.is_replaying));
         resolve(&self.table, args, index)
     }
 }

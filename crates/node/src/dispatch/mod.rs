@@ -59,12 +59,12 @@ use tanist_types::Now;
 
 pub(crate) use call_traits::CallTraits;
 pub(crate) use checks::Conditions;
-pub(crate) use lookup::STANDARD_TABLE;
+pub(crate) use lookup::FULL_TABLE;
 pub use lookup::find_command;
 pub(crate) use preparation::Prepared;
 pub use preparation::{Preparation, Preparer};
 pub use priority::SentinelUse;
-pub(crate) use queue::QueueRun;
+pub(crate) use queue::{QueueRun, discarded};
 pub(crate) use routing::common_slot;
 pub use turn::{StepEnd, TurnCost};
 pub(crate) use window::WINDOW;

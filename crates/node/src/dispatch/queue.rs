@@ -55,11 +55,7 @@ impl Node {
         }
         session.multi = None;
         self.unwatch_all(session);
-        if super::routing::is_redirection(&error) {
-            return error;
-        }
-        let reason = error.text().strip_prefix("ERR ").unwrap_or(error.text());
-        Error::new(format!("EXECABORT Transaction discarded because of: {reason}"))
+        if super::routing::is_redirection(&error) { error } else { discarded(&error) }
     }
 
     /// Runs the queue of a transaction. The caller has written the header of the array.
@@ -91,6 +87,12 @@ impl Node {
             }
         }
     }
+}
+
+/// Returns the reply to an `EXEC` that has failed with this error.
+pub(crate) fn discarded(error: &Error) -> Error {
+    let reason = error.text().strip_prefix("ERR ").unwrap_or(error.text());
+    Error::new(format!("EXECABORT Transaction discarded because of: {reason}"))
 }
 
 /// Whether a command is queued after `MULTI`. Commands that control the transaction are not.

@@ -243,10 +243,11 @@ fn slot_of_restricted(
     args: Args<'_, '_>,
 ) -> Result<Option<HashSlot>, Error> {
     match &session.multi {
-        Some(multi) if command.full_name == "exec" => multi
-            .queue
-            .iter()
-            .try_fold(None, |slot, queued| common_slot(queued.command, queued.args.as_args(), slot)),
+        Some(multi) if command.full_name == "exec" => {
+            multi.queue.iter().try_fold(common_slot(command, args, None)?, |slot, queued| {
+                common_slot(queued.command, queued.args.as_args(), slot)
+            })
+        }
         _ if command.full_name.starts_with("tanist|") && cluster.logins.contains_key(&session.id) => Ok(None),
         _ => restriction(cluster, command, args).map_or_else(|| common_slot(command, args, None), Err),
     }

@@ -44,7 +44,7 @@ impl Node {
             for args in (0..batch.len()).map(|index| batch.args(index, rest)) {
                 let args = optional_effect(&self.table, args).unwrap_or(args);
                 let index = self.table.find(args.at(0)).or_else(|| self.table.find_logged(args.at(0), true));
-                let Ok((_, command)) = self.resolve(args, index) else {
+                let Ok((_, command)) = self.resolve_in_log(args, index) else {
                     continue;
                 };
                 if matches!(command.full_name, "flushall" | "flushdb" | "swapdb") {

@@ -3,7 +3,7 @@
 use crate::log::failure::Tolerance;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Extent, Upstream, attach_request};
+use crate::replication::{Extent, HeldBy, Upstream, attach_request};
 use tanist_replication::{AttachKind, Incoming, LinkFault, PrimaryState, Sender};
 use tanist_types::{Epoch, LogPos, Now, ReplId};
 
@@ -84,12 +84,28 @@ impl Node {
             return;
         }
         let before = outs.len();
+        self.take_primary_bytes(now, attempt, bytes, outs);
+        self.end_step(now, before, outs);
+    }
+
+    /// Returns the connection to the primary if a part of its compressed log can be applied now.
+    pub(crate) fn packed_log(&self) -> Option<u64> {
+        self.repl
+            .role
+            .upstream()
+            .filter(|up| up.link.has_packed_log() && !self.scripting.is_suspended())?
+            .connection()
+    }
+
+    /// Like [`Node::primary_bytes`], as a part of the caller's step.
+    pub(crate) fn take_primary_bytes(&mut self, now: Now, attempt: u64, bytes: &[u8], outs: &mut Outputs) {
         if self.repl.connected_upstream(attempt).is_some()
             && let Some(mut up) = self.repl.role.take_upstream()
         {
             self.stats.net_repl_in += bytes.len() as u64;
             let mut incoming = up.receive(bytes, now).into_iter();
             let result = incoming.try_for_each(|item| self.handle_incoming(&mut up, item, now, outs));
+            up.set_held(HeldBy::Packed, up.link.has_packed_log(), now, outs);
             self.repl.role.put_upstream(up);
             if let Err(fault) = result {
                 self.upstream_failed(fault, now, outs);
@@ -100,7 +116,6 @@ impl Node {
         self.repl.acknowledge(&self.log, false, now, outs);
         self.failover_tick(now, outs);
         self.after_replication(now, outs);
-        self.end_step(now, before, outs);
     }
 
     /// Applies the complete commands in the received bytes. The applied position moves only at the end of a command or
@@ -114,8 +129,9 @@ impl Node {
     ) -> Result<(), LinkFault> {
         let (is_tanist, is_member) = (up.sender() == Sender::Primary, self.repl.shares_data(&self.log));
         let tolerance = Tolerance::of_stream(&self.config, is_tanist, is_member);
+        let is_foreign = up.sender() == Sender::Unknown;
         up.take_commands(bytes, now, |applier, batch, buf| {
-            applier.tolerance = tolerance;
+            (applier.tolerance, applier.is_foreign) = (tolerance, is_foreign);
             self.apply_batch(applier, batch, buf, now, outs)
                 .map_err(|error| self.stall(error, tolerance, outs))
         })?;
@@ -174,7 +190,7 @@ impl Node {
             }
             Incoming::Snapshot(bytes) => up.receive_snapshot(&bytes, now, outs)?,
             Incoming::SnapshotEnd => self.snapshot_received(up, now, outs)?,
-            Incoming::Stream(bytes) => self.apply_stream(up, bytes, now, outs)?,
+            Incoming::Stream(bytes) => self.apply_stream(up, &bytes, now, outs)?,
             Incoming::Failed(fault) => return Err(fault),
         }
         Ok(())

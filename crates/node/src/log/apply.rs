@@ -37,6 +37,8 @@ pub(crate) struct Applier {
     open: Option<Transaction>,
     /// The failures of commands after which the log continues.
     pub(crate) tolerance: Tolerance,
+    /// Whether a server other than Tanist can have written the next commands.
+    pub(crate) is_foreign: bool,
     /// Buffer for the discarded replies.
     pub(crate) scratch: Vec<u8>,
     /// The log has requested an acknowledgement since this was last cleared.
@@ -87,6 +89,7 @@ impl Applier {
             session: Box::new(session),
             open: None,
             tolerance: Tolerance::Reads,
+            is_foreign: false,
             scratch: Vec::new(),
             ack_requested: false,
             lease_request: None,

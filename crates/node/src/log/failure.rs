@@ -16,7 +16,7 @@ use tanist_config::choice::PropagationError;
 const MAX_SHOWN: usize = 200;
 
 /// Beginnings of the errors with which a valid command rejects the data that it finds.
-const DATA_ERRORS: [&str; 20] = [
+const DATA_ERRORS: [&str; 21] = [
     "WRONGTYPE ",
     "BUSYKEY ",
     "BUSYGROUP ",
@@ -35,6 +35,7 @@ const DATA_ERRORS: [&str; 20] = [
     "ERR The ID specified in XSETID is smaller than the target",
     "ERR The entries_added specified in XSETID",
     "ERR The XGROUP subcommand requires the key",
+    "ERR non scaling filter is full",
     "ERR Library not found",
     "ERR Library '",
 ];

@@ -9,6 +9,7 @@ use super::apply::{Applier, ApplyError};
 use crate::snapshot::{LoadError, Loaded, Loader, Progress};
 use std::ops::Range;
 use tanist_aof::{FIRST_LINE, Header, Item, NO_GAP, ScanError, Scanner, begins_with_snapshot};
+use tanist_keyspace::Origin;
 use tanist_replication::Lineage;
 use tanist_resp::Batch;
 use tanist_types::{Epoch, LogPos, Now, ReplId};
@@ -194,7 +195,11 @@ impl FileLoad {
 
     /// Returns what comes next after the snapshot, if it is complete. Commands that another server has appended
     /// continue the log only if this node `owns_log`, as its primary. In a replica they would count as the primary's.
-    pub(crate) fn next_entry(&mut self, owns_log: bool) -> Result<Option<Entry<'_>>, FileError> {
+    pub(crate) fn next_entry(
+        &mut self,
+        owns_log: bool,
+        origin: Origin,
+    ) -> Result<Option<Entry<'_>>, FileError> {
         let Part::Commands(scanner) = &mut self.part else { return Ok(None) };
         let checked = scanner.checked_up_to();
         self.has_blocks |= checked.is_some();
@@ -202,6 +207,8 @@ impl FileLoad {
             Some(Item::Commands { batch, bytes, at }) => {
                 self.entries += batch.len() as u64;
                 let is_foreign = self.has_blocks && checked.is_none_or(|end| end < at + bytes.len() as u64);
+                // The log of an archive has no blocks.
+                self.applier.is_foreign = is_foreign || !self.has_blocks && origin != Origin::Tanist;
                 let ends_history = match self.position {
                     Position::OfBase => true,
                     Position::Known | Position::Promised => is_foreign && !owns_log,

@@ -98,7 +98,11 @@ impl Node {
     /// If this node could not apply it.
     pub fn check_command(&self, args: Args<'_, '_>) -> Result<(), Error> {
         let index = self.table.find(args.at(0)).or_else(|| self.table.find_logged(args.at(0), true));
-        let (_, command) = self.resolve(args, index)?;
-        if command.accepts(args.len()) { Ok(()) } else { Err(Error::arity(command.full_name)) }
+        let (_, command) = self.resolve_in_log(args, index)?;
+        if command.accepts(args.len()) {
+            tanist_commands::foreign::check_filter(command, args)
+        } else {
+            Err(Error::arity(command.full_name))
+        }
     }
 }

@@ -173,7 +173,7 @@ impl Node {
         }
         let owns_log =
             self.repl.election.durable().role == DurableRole::Primary && self.config.replicaof.is_none();
-        while let Some(entry) = load.next_entry(owns_log)? {
+        while let Some(entry) = load.next_entry(owns_log, self.data.origin())? {
             match entry {
                 Entry::Commands { applier, batch, bytes, at, ends_history } => {
                     if ends_history {

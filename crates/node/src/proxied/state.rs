@@ -110,6 +110,13 @@ fn tracking_command<'a>(client: &'a [u8], tracking: &'a Tracking) -> Vec<&'a [u8
     words
 }
 
+/// Reports the command that has prepared a list of fields; no words if it was discarded.
+pub(crate) fn note_fieldset(session: &mut Session, name: &[u8], words: &[&[u8]]) {
+    if session.attachment.is_some() {
+        report(session, &[b"himport ", name].concat(), words);
+    }
+}
+
 /// Reports a subscription with the name of the command that has made it, or its end.
 pub(crate) fn note_subscription(session: &mut Session, (kind, name): Topic<'_>, command: Option<&[u8]>) {
     // These keys are the last ones, because a subscriber cannot run the other commands.

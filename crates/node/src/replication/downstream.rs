@@ -242,7 +242,8 @@ impl Downstream {
             let mut bytes = Vec::new();
             let max = window - credit.in_flight;
             let result = self.links.fill_output(link, &log.backlog, max, now.mono, &mut bytes);
-            credit.in_flight += bytes.len();
+            // The window also bounds the time for compression.
+            credit.in_flight += result.unwrap_or(0);
             let is_empty = bytes.is_empty();
             stats.net_repl_out += bytes.len() as u64;
             if !is_empty {
@@ -536,6 +537,11 @@ impl Downstream {
         self.close(selected.map(|(id, _)| id).collect(), outs);
     }
 
+    /// Closes the links whose compression is not the configured one, so that their replicas connect again.
+    pub(crate) fn close_outdated(&mut self, outs: &mut Outputs) {
+        self.close(self.links.with_outdated_compression().collect(), outs);
+    }
+
     /// Closes the connections of these replicas.
     pub(crate) fn close(&mut self, links: Vec<LinkId>, outs: &mut Outputs) {
         for link in links {
@@ -600,5 +606,6 @@ fn replicas_config(config: &ServerConfig) -> ReplicasConfig {
             .map(|bytes| affordable.min(bytes / 2))
             .filter(|_| config.repl_throttling_enabled),
         reserve: reserve(config),
+        compression: super::strongest_codec(config),
     }
 }

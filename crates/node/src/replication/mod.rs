@@ -327,3 +327,13 @@ fn backlog_config(config: &ServerConfig) -> BacklogConfig {
         ttl: Duration::from_secs(config.repl_backlog_ttl),
     }
 }
+
+/// Returns the strongest compression that `repl-compression` allows.
+fn strongest_codec(config: &ServerConfig) -> Option<tanist_rdb::Codec> {
+    use tanist_config::choice::Compression;
+    match config.repl_compression {
+        Compression::No => None,
+        Compression::Yes | Compression::Lz4 => Some(tanist_rdb::Codec::Lz4),
+        Compression::Zstd => Some(tanist_rdb::Codec::Zstd),
+    }
+}

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{
-    Access, AccessTime, DuplicateKey, KeyList, Keyspace, NewKeys, NewValue, Object, StrValue,
+    Access, AccessTime, DuplicateKey, KeyList, Keyspace, NewKeys, NewValue, Object, Origin, StrValue,
 };
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
 use tanist_replication::Consistency;
@@ -46,11 +46,7 @@ impl fmt::Display for LoadError {
                     _ => format!("{name} {keys}"),
                 };
                 let all: Vec<String> = types.iter().map(count).collect();
-                write!(
-                    f,
-                    "arrays, vector sets and the data of modules are not supported; keys by type: {}",
-                    all.join(", ")
-                )
+                write!(f, "it has data that is not supported; keys by type: {}", all.join(", "))
             }
             LoadError::Functions(why) => write!(f, "the snapshot's functions cannot be loaded: {why}"),
             LoadError::Duplicate(key) => write!(f, "the snapshot contains the key '{key}' twice"),
@@ -206,6 +202,8 @@ pub(crate) struct Loader {
     /// Whether the data is kept, and not only checked.
     keep: bool,
     repl_id: Option<ReplId>,
+    /// The server that the fields of the snapshot have named so far.
+    origin: Origin,
     repl_offset: Option<LogPos>,
     /// The collection being read.
     building: Option<Building>,
@@ -280,6 +278,7 @@ impl Loader {
             is_lfu: false,
             keep: true,
             repl_id: None,
+            origin: Origin::Tanist,
             repl_offset: None,
             building: None,
             tail: [0; 8],
@@ -384,6 +383,10 @@ impl Loader {
         while let Some(item) = self.reader.next_item()? {
             match item {
                 Item::Aux { key, value } => match key {
+                    b"redis-ver" if self.origin == Origin::Tanist => {
+                        self.origin = origin_of_redis(&value.to_vec())
+                    }
+                    b"valkey-ver" => self.origin = Origin::Other,
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
                     b"tanist-slots" => self.loaded.slots.ledger = Some(value.to_vec()),
@@ -490,6 +493,8 @@ impl Loader {
         }
         self.loaded.version = self.reader.version();
         self.loaded.data.end_reserve();
+        // Tanist names a version of Redis too.
+        self.loaded.data.set_origin(if self.loaded.lineage.is_some() { Origin::Tanist } else { self.origin });
         self.loaded.log = self.repl_id.zip(self.repl_offset);
         self.loaded.checksum = checksum(&self.tail);
         Ok(self.loaded)
@@ -510,6 +515,11 @@ fn str_value(text: Str<'_>) -> StrValue<'_> {
         Str::Bytes(bytes) => StrValue::Bytes(bytes),
         Str::Int(n) => StrValue::Int(n),
     }
+}
+
+fn origin_of_redis(version: &[u8]) -> Origin {
+    let major = version.split(|byte| *byte == b'.').next().and_then(tanist_resp::number::parse_i64);
+    if major >= Some(8) { Origin::RecentRedis } else { Origin::EarlyRedis }
 }
 
 fn number(value: Str<'_>) -> Option<i64> {

@@ -89,7 +89,7 @@ pub(crate) struct Producer {
 enum Encoder {
     Rdb(Box<RdbEncoder>),
     Commands {
-        encoder: CommandEncoder,
+        encoder: Box<CommandEncoder>,
         /// Bytes that precede the first key.
         head: Vec<u8>,
         /// The log position, as an annotation: the log continues after the last key.
@@ -132,7 +132,7 @@ impl Producer {
                 if let Some(slots) = info.covered.as_ref().filter(|_| total > 0 || info.ledger.is_some()) {
                     encode_command(&mut head, &[b"PING", format!("{COVERED_PREFIX}{slots}").as_bytes()]);
                 }
-                Encoder::Commands { encoder: CommandEncoder::default(), head, position }
+                Encoder::Commands { encoder: Box::default(), head, position }
             }
         };
         Producer { encoder, emitted: 0, total }

@@ -11,7 +11,7 @@ use tanist_types::{DbIndex, UnixMs};
 /// The statistics of a snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Statistics {
-    /// By database and type, as named by `TYPE`. Combinations without keys are absent.
+    /// By database and type, as named by `TYPE`, or `module`. Combinations without keys are absent.
     pub types: BTreeMap<(DbIndex, &'static str), TypeStatistics>,
     /// Keys that expire before this time count as expired.
     now: UnixMs,
@@ -43,7 +43,9 @@ impl Statistics {
     }
 
     pub(super) fn add(&mut self, db: DbIndex, key: &[u8], value: ValueRef<'_>, expiry: Option<UnixMs>) {
-        let of_type = self.types.entry((db, type_name(value))).or_default();
+        let is_of_module = matches!(value, ValueRef::Document(_) | ValueRef::BloomFilter(_));
+        let of_type =
+            self.types.entry((db, if is_of_module { "module" } else { type_name(value) })).or_default();
         of_type.expiring += u64::from(expiry.is_some());
         of_type.expired += u64::from(expiry.is_some_and(|at| at < self.now));
         of_type.key_bytes += key.len() as u64;
@@ -86,6 +88,14 @@ fn measure(value: ValueRef<'_>, sizes: &mut Distribution) -> usize {
                 entries += 1;
             }
             entries
+        }
+        ValueRef::Document(document) => {
+            sizes.add(document.root().text_len());
+            1
+        }
+        ValueRef::BloomFilter(filter) => {
+            filter.layers().iter().for_each(|layer| sizes.add(layer.shape().bytes));
+            filter.layers().len()
         }
     }
 }

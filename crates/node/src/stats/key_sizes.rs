@@ -81,6 +81,6 @@ fn size_of(entry: Entry<'_>) -> Option<(usize, usize)> {
         ValueRef::Set(set) => Some((2, set.len())),
         ValueRef::SortedSet(set) => Some((3, set.len())),
         ValueRef::Hash(hash) => Some((4, hash.len())),
-        ValueRef::Stream(_) => None,
+        ValueRef::Stream(_) | ValueRef::Document(_) | ValueRef::BloomFilter(_) => None,
     }
 }

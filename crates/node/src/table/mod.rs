@@ -5,7 +5,7 @@ mod name;
 use name::{Name, first_word, slot_of};
 
 use crate::command::{Command, Family, Flags, KeyBegin, KeyFind, KeySpec, OrderPrefetch, Subcommands};
-use tanist_config::Rename;
+use tanist_config::{Module, Rename};
 use tanist_resp::Args;
 
 /// Index of a command in the table and in its statistics.
@@ -26,6 +26,7 @@ fn names(commands: &[&Command], renames: &[Rename]) -> (Vec<String>, Result<(), 
     for line in renames {
         let called = |name: &str| names.iter().position(|n| !n.is_empty() && n.eq_ignore_ascii_case(name));
         let problem = match (called(&line.old), called(&line.new)) {
+            (None, _) if tanist_text::acl::is_foreign_command(line.old.as_bytes()) => continue,
             (None, _) => "There is no command with the first name",
             (Some(index), other) if other.is_none_or(|other| other == index) => {
                 names[index] = line.new.to_lowercase();
@@ -50,6 +51,7 @@ pub(crate) fn check_renames(commands: &[&Command], renames: &[Rename]) -> Result
 #[derive(Debug)]
 pub(crate) struct CommandTable {
     rows: Vec<Row>,
+    modules: Vec<Module>,
     /// Hash table (open addressing) of the top-level names: a row, or `EMPTY`.
     slots: Box<[u16; SLOTS]>,
 }
@@ -118,9 +120,11 @@ const EMPTY: u16 = u16::MAX;
 const SLOTS: usize = 2048;
 
 impl CommandTable {
-    /// Creates the table. Subcommands must follow their container. Lines that [`check_renames`] rejects are ignored.
-    pub(crate) fn new(commands: &[&'static Command], renames: &[Rename]) -> CommandTable {
-        let mut table = CommandTable { rows: Vec::new(), slots: Box::new([EMPTY; SLOTS]) };
+    /// Creates the table. Subcommands must follow their container. Lines that [`check_renames`] rejects are ignored. The
+    /// commands of other modules have their rows too, but only logs and ACL rules can use them.
+    pub(crate) fn new(commands: &[&'static Command], renames: &[Rename], modules: &[Module]) -> CommandTable {
+        let mut table =
+            CommandTable { rows: Vec::new(), modules: modules.to_vec(), slots: Box::new([EMPTY; SLOTS]) };
         let (mut names, mut container) = (names(commands, renames).0.into_iter(), None);
         for command in commands {
             if command.is_sub() {
@@ -133,6 +137,16 @@ impl CommandTable {
             }
         }
         table
+    }
+
+    fn offers(&self, command: &Command) -> bool {
+        command.family.module().is_none_or(|module| self.modules.contains(&module))
+    }
+
+    /// Returns whether clients have a command.
+    #[inline]
+    pub(crate) fn is_offered(&self, index: CommandIndex) -> bool {
+        self.offers(self.get(index))
     }
 
     /// Returns a command that can run without most checks.
@@ -170,7 +184,8 @@ impl CommandTable {
             is_plain: command.flags.has(Flags::READONLY.and(Flags::WRITE))
                 && !command.flags.has(Flags::of(&[Flags::ADMIN, Flags::PROTECTED, Flags::BLOCKING]))
                 && !matches!(command.family, Family::Scripting | Family::Stream)
-                && command.subcommands == Subcommands::None,
+                && command.subcommands == Subcommands::None
+                && self.offers(command),
             routing: Routing::of(command),
         });
         index
@@ -184,9 +199,14 @@ impl CommandTable {
         self.slots[slot] = index.0;
     }
 
-    /// Finds a top-level command, in any case.
+    /// Finds a top-level command that clients have, in any case.
     #[inline]
     pub(crate) fn find(&self, name: &[u8]) -> Option<CommandIndex> {
+        self.find_any(name).filter(|index| self.is_offered(*index))
+    }
+
+    #[inline]
+    fn find_any(&self, name: &[u8]) -> Option<CommandIndex> {
         let word = first_word(name);
         let mut slot = slot_of(word, name.len(), SLOTS);
         loop {
@@ -201,12 +221,13 @@ impl CommandTable {
         }
     }
 
-    /// [`CommandTable::find`], but tries `previous` first: commands in a pipeline often repeat.
+    /// [`CommandTable::find`], but tries `previous` first: commands in a pipeline often repeat. It finds the commands of all
+    /// modules, which can be turned on or off before the command runs.
     #[inline(always)]
     pub(crate) fn find_with_hint(&self, previous: Option<CommandIndex>, name: &[u8]) -> Option<CommandIndex> {
         match previous {
             Some(previous) if self.rows[previous.slot()].name.is(name) => Some(previous),
-            _ => self.find(name),
+            _ => self.find_any(name),
         }
     }
 
@@ -306,12 +327,15 @@ impl CommandTable {
 
     /// Top-level commands.
     pub(crate) fn top_level(&self) -> impl Iterator<Item = (CommandIndex, &'static Command)> + '_ {
-        let rows = self
-            .rows
-            .iter()
-            .enumerate()
-            .filter(|(_, row)| row.parent.is_none() && !row.name.as_str().is_empty());
+        let rows = self.rows.iter().enumerate().filter(|(_, row)| {
+            row.parent.is_none() && !row.name.as_str().is_empty() && self.offers(row.command)
+        });
         rows.map(|(i, row)| (CommandIndex(i as u16), row.command))
+    }
+
+    /// The commands and subcommands that are listed for clients.
+    pub(crate) fn offered(&self) -> impl Iterator<Item = &'static Command> + '_ {
+        self.rows.iter().map(|row| row.command).filter(|command| self.offers(command))
     }
 
     /// All commands, including subcommands.

@@ -4,7 +4,7 @@ use super::*;
 
 impl World {
     /// Sends a command that is expected to block.
-    fn wait(&mut self, id: SessionId, line: &str) {
+    pub(super) fn wait(&mut self, id: SessionId, line: &str) {
         assert!(self.replies(id, line).is_empty(), "{line} blocks");
     }
 

@@ -5,11 +5,11 @@ use crate::commands::all::commands;
 use crate::dispatch::CallTraits;
 use crate::keys::legacy_range;
 use crate::table::{CommandTable, check_renames};
-use tanist_config::Rename;
+use tanist_config::{Module, Rename};
 
 #[test]
 fn lookup_ignores_case_and_needs_the_full_name() {
-    let table = CommandTable::new(&commands(), &[]);
+    let table = CommandTable::new(&commands(), &[], &[]);
     let get = table.find(b"GeT").expect("GET exists");
     assert_eq!(table.get(get).name, "get");
     assert_eq!(table.find(b"get "), None);
@@ -22,7 +22,7 @@ fn lookup_ignores_case_and_needs_the_full_name() {
 
 #[test]
 fn renamed_command_is_found_by_new_name_only() {
-    let table = CommandTable::new(&commands(), &renames("GET fetch\nset \"\"\nDEL get\n"));
+    let table = CommandTable::new(&commands(), &renames("GET fetch\nset \"\"\nDEL get\n"), &[]);
     let name = |called: &[u8]| table.find(called).map(|index| table.get(index).name);
     assert_eq!(
         (name(b"FETCH"), name(b"get"), name(b"set"), name(b"del")),
@@ -40,6 +40,7 @@ fn renames(lines: &str) -> Vec<Rename> {
 fn invalid_rename_is_rejected_with_its_line() {
     let refused = |lines: &str| check_renames(&commands(), &renames(lines));
     assert_eq!(refused("GET get\nconfig x\nPING CONFIG"), Ok(()));
+    assert_eq!(refused("BACKUP \"\"\nCF.ADD x"), Ok(()));
     for (lines, line, why) in [
         ("GET fetch\nget other", 2, "There is no command with the first name"),
         ("NOPE x", 1, "There is no command with the first name"),
@@ -54,7 +55,7 @@ fn invalid_rename_is_rejected_with_its_line() {
 
 #[test]
 fn every_command_has_summary_and_complexity() {
-    for (_, c) in CommandTable::new(&commands(), &[]).all() {
+    for (_, c) in CommandTable::new(&commands(), &[], &Module::ALL).all() {
         assert!(
             !c.summary.is_empty() && !c.complexity.is_empty(),
             "{} has no summary or complexity",
@@ -109,7 +110,7 @@ fn table_equals_valkey_9_1() {
         .map(|line| (line.split('|').next().unwrap_or_default(), line))
         .collect();
     let mut wrong = Vec::new();
-    let table = CommandTable::new(&commands(), &[]);
+    let table = CommandTable::new(&commands(), &[], &[]);
     let names: std::collections::BTreeSet<String> =
         table.all().map(|(_, c)| c.full_name.replace('|', "/")).collect();
     let missing = known.keys().filter(|name| !names.contains(**name));
@@ -144,7 +145,7 @@ fn versions_of_changes_equal_valkey_9_1() {
 
 #[test]
 fn every_command_is_found_by_its_full_name() {
-    let table = CommandTable::new(&commands(), &[]);
+    let table = CommandTable::new(&commands(), &[], &Module::ALL);
     for (index, command) in table.all() {
         assert_eq!(table.find_full(command.full_name.as_bytes()), Some(index), "{}", command.full_name);
         assert_eq!(

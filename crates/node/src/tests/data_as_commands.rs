@@ -5,7 +5,11 @@ use super::*;
 use crate::snapshot::{Format, PIECE_THRESHOLD, Producer};
 
 /// Writes all data as commands. Calls `between` after each slice.
-fn as_commands(w: &mut World, piece_threshold: usize, mut between: impl FnMut(&mut World)) -> Vec<u8> {
+pub(super) fn as_commands(
+    w: &mut World,
+    piece_threshold: usize,
+    mut between: impl FnMut(&mut World),
+) -> Vec<u8> {
     let info = w.node.snapshot_info(true, w.now);
     let format = Format::Commands { timestamp: false };
     let mut producer = Producer::begin(&mut w.node.data, format, &info, piece_threshold);

@@ -7,7 +7,7 @@ const NOW: i64 = 1_700_000_000_000;
 
 /// Runs the commands, separated by `; `, and compares what is logged of the last one.
 #[track_caller]
-fn check(commands: &str, effects: &str) {
+pub(super) fn check(commands: &str, effects: &str) {
     check_in(World::new(), commands, effects);
 }
 

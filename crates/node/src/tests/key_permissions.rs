@@ -48,7 +48,7 @@ struct Dice {
 }
 
 /// Commands that create the values. In the second run `SECRET` is replaced by another text.
-const KINDS: [&[&str]; 10] = [
+const KINDS: [&[&str]; 12] = [
     &["SET KEY SECRET"],
     &["SET KEY 5"],
     &["RPUSH KEY 1 SECRET x"],
@@ -64,6 +64,8 @@ const KINDS: [&[&str]; 10] = [
         "XREADGROUP GROUP x a COUNT 1 STREAMS KEY >",
     ],
     &["PFADD KEY SECRET"],
+    &[r#"JSON.SET KEY $ {"a":[1,2],"n":1,"on":true,"s":"x"}"#, "JSON.STRAPPEND KEY $.s QUOTED"],
+    &["BF.ADD KEY SECRET"],
 ];
 
 /// Returns the kinds of values that the commands of a family accept.
@@ -77,7 +79,9 @@ fn accepted_kinds(command: &Command) -> &'static [usize] {
         "hash" => &[7],
         "stream" => &[8],
         "hyperloglog" => &[9],
-        _ => &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
+        "json" => &[10],
+        "bf" => &[11, 12],
+        _ => &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11],
     }
 }
 
@@ -145,12 +149,15 @@ impl Dice {
             "key" => self.key(),
             "integer" if arg.name.starts_with("num") => self.times.to_string().into_bytes(),
             "integer" => self.pick(&["0", "1", "2", "3", "10"]).into(),
+            "double" if arg.name.starts_with("error") => "0.1".into(),
             "double" => self.pick(&["0", "1", "2.5", "37", "100"]).into(),
             "unix-time" => self.pick(&["1800000000", "1800000000000"]).into(),
             "pattern" => self.pick(&["*", "x", "k*", "nosort", "#"]).into(),
             _ => match arg.name {
                 "script" => self.pick(&SCRIPTS).into(),
                 "sha1" => sha1::hex(&sha1::digest(self.pick(&SCRIPTS).as_bytes())).into(),
+                "path" => self.pick(&["$", "$..*", "$.a", ".s"]).into(),
+                "json-string" => r#""x""#.into(),
                 "function" => self.pick(&["f", "g"]).into(),
                 "serialized-value" => self.payload.clone(),
                 "subcommand" => self.pick(&["ENCODING", "GETREG", "DECODE", "TODENSE"]).into(),
@@ -317,12 +324,14 @@ fn pattern(key: &[u8]) -> Vec<u8> {
 }
 
 fn create(w: &mut World, c: SessionId, key: &[u8], kind: usize, secret: &[u8]) {
+    let quoted = serde_json::to_vec(&String::from_utf8_lossy(secret)).unwrap();
     for line in KINDS.get(kind).copied().unwrap_or_default() {
         let words: Vec<&[u8]> = line
             .split(' ')
             .map(|word| match word {
                 "KEY" => key,
                 "SECRET" => secret,
+                "QUOTED" => &quoted,
                 word => word.as_bytes(),
             })
             .collect();
@@ -350,7 +359,9 @@ fn contents(w: &mut World, c: SessionId) -> Contents {
 
 /// Runs a command on its data. With `change_others`, keys that were not found have other values.
 fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
-    let (mut w, [admin, user, listener]) = World::new().with_clients();
+    let modules = [("json-commands", "yes"), ("bloom-commands", "yes")];
+    let (mut w, [admin, user, listener]) = World::configured(&modules).with_clients();
+    w.run(user, "HIMPORT PREPARE x a");
     for (n, (key, kind)) in case.data.iter().enumerate() {
         if change_others && !found.contains_key(key) {
             // Every third key gets another type too, or none.
@@ -472,7 +483,7 @@ fn check(case: &Case) -> Result<bool, String> {
 #[test]
 fn commands_access_only_keys_checked_by_acl() {
     let (payload, mut failures, mut never_succeeded) = (payload(), Vec::new(), Vec::new());
-    for (_, command) in crate::table::CommandTable::new(&crate::commands::all::commands(), &[]).all() {
+    for (_, command) in crate::table::CommandTable::new(&crate::commands::all::commands(), &[], &[]).all() {
         if command.keys.is_empty() {
             continue;
         }

@@ -13,7 +13,7 @@ fn replica_uses_sync_if_psync_is_unknown() {
         source_line: Default::default(),
     });
     c.members[0].world.node.table =
-        CommandTable::new(&crate::commands::all::commands(), &config.lists.renames).into();
+        CommandTable::new(&crate::commands::all::commands(), &config.lists.renames, &[]).into();
     c.fill(0, "a", 10);
     c.follow(1, 0);
     c.fill(0, "b", 10);
@@ -72,7 +72,7 @@ fn replica_applies_removed_commands_that_the_primary_logs_for_others() {
         new: String::new(),
         source_line: Default::default(),
     });
-    let table = || CommandTable::new(&crate::commands::all::commands(), &renames);
+    let table = || CommandTable::new(&crate::commands::all::commands(), &renames, &[]);
     assert_eq!(table().find_logged(b"CONFIG", false), None);
     c.members[1].world.node.table = table().into();
     let full_syncs = c.members[0].world.node.stats.sync_full;

@@ -9,12 +9,12 @@ fn with_settings(settings: &[(&str, &str)]) -> (World, SessionId) {
     World::configured(&[&[NO_SAVES, DEBUG_ON], settings].concat()).with_client()
 }
 
-fn save(w: &mut World) -> Vec<u8> {
+pub(super) fn save(w: &mut World) -> Vec<u8> {
     w.node.save_begin(w.now, crate::snapshot::SaveKind::Background, &mut w.outs);
     save_all(w).expect("a file")
 }
 
-fn load(w: &mut World, file: &[u8]) -> Result<u64, LoadError> {
+pub(super) fn load(w: &mut World, file: &[u8]) -> Result<u64, LoadError> {
     w.node.load_begin(w.now, None);
     w.node.load_bytes(w.now, file)?;
     w.node.load_end(w.now, &mut w.outs)

@@ -87,12 +87,10 @@ fn failed_watch_drops_all_watches() {
 fn rejected_exec_discards_transaction_and_watches() {
     let (mut w, [a, b]) = World::new().with_clients();
     let discarded = "-EXECABORT Transaction discarded because of:";
-    let arity = format!("{discarded} wrong number of arguments for 'exec' command");
-    assert_eq!(w.run(a, "EXEC now"), arity);
     w.run(a, "WATCH k");
     w.run(a, "MULTI");
     w.run(a, "SET k 1");
-    assert_eq!(w.run(a, "EXEC now"), arity);
+    assert_eq!(w.run(a, "EXEC now"), format!("{discarded} syntax error"));
     assert_eq!(w.run(a, "EXEC"), "-ERR EXEC without MULTI");
     assert!(w.node.clients.watchers.is_empty());
     w.run(b, "SUBSCRIBE c");

@@ -54,7 +54,7 @@ impl Class {
 
 const ONE_NODE: &str = "it concerns one node. Connect to that node";
 
-fn of_keys(command: &Command, args: Args<'_, '_>) -> Option<Class> {
+pub(super) fn of_keys(command: &Command, args: Args<'_, '_>) -> Option<Class> {
     let mut class = None;
     keys::visit(command, args, &mut |key| {
         let own = Class::Slot(HashSlot::of(args.at(key.index)));
@@ -91,6 +91,7 @@ fn without_keys(name: &str, args: Args<'_, '_>) -> Class {
         "auth" | "hello" | "select" | "readonly" | "readwrite" => Class::Setting,
         "client|setname" | "client|setinfo" | "client|capa" => Class::Setting,
         "client|no-evict" | "client|no-touch" | "client|import-source" => Class::Setting,
+        "himport|prepare" | "himport|discard" | "himport|discardall" => Class::Setting,
 
         "cluster|slots" => Class::Describe(View::Slots),
         "cluster|shards" => Class::Describe(View::Shards),

@@ -107,8 +107,16 @@ impl Lane {
         }
         self.revision = setup.revision;
         // The password may have changed since this lane has logged in.
-        if self.session.settings().login != setup.settings.login {
+        let own = self.session.settings();
+        if own.login != setup.settings.login {
             self.send(&setup.settings.login, 1, Awaited::Setting, now);
+        }
+        if own
+            .others
+            .keys()
+            .any(|key| key.starts_with(b"himport ") && !setup.settings.others.contains_key(key))
+        {
+            self.send(b"*2\r\n$7\r\nHIMPORT\r\n$10\r\nDISCARDALL\r\n", 1, Awaited::Setting, now);
         }
         for (key, command) in &setup.settings.others {
             let awaited = if Lane::LABELS.contains(&&key[..]) { Awaited::Label } else { Awaited::Setting };

@@ -2,7 +2,7 @@
 //!
 //! A transaction is collected here and sent as a whole, because its shard is known only when a command has named a key.
 
-use super::class::{Class, may_block};
+use super::class::{Class, may_block, of_keys};
 use super::lanes::LaneId;
 use super::merge::{KeyOrder, Merge, split};
 use super::request::{Part, Request, State, Target};
@@ -20,7 +20,6 @@ use tanist_types::HashSlot;
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 const OK: &[u8] = b"+OK\r\n";
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
-const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 const UNWATCH: &[u8] = b"*1\r\n$7\r\nUNWATCH\r\n";
 pub(super) const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 
@@ -84,6 +83,13 @@ struct Transaction {
     is_aborted: bool,
 }
 
+impl Transaction {
+    fn add_keys(&mut self, keys: Option<Class>) {
+        let is_mixed = self.keys.zip(keys).is_some_and(|(known, new)| known != new);
+        self.keys = if is_mixed { Some(Class::CrossSlot) } else { self.keys.or(keys) };
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Watch {
     slot: HashSlot,
@@ -144,7 +150,7 @@ impl Planner {
             _ if is_subscribed && self.proto == Proto::Resp2 => {
                 self.plan_for_subscriber(command, class, args)
             }
-            "exec" => self.exec(),
+            "exec" => self.exec(command, args),
             "discard" if self.transaction.take().is_some() => self.unwatch(OK.to_vec()),
             "discard" => Step::error(Error::DISCARD_WITHOUT_MULTI.text()),
             _ if self.transaction.is_some() => self.queue(command, class, args),
@@ -238,16 +244,17 @@ impl Planner {
             args.encode_to(&mut transaction.commands);
             transaction.count += 1;
             transaction.scripts.extend(self.scripts.note(command, args));
-            let is_mixed = transaction.keys.zip(keys).is_some_and(|(known, new)| known != new);
-            transaction.keys = if is_mixed { Some(Class::CrossSlot) } else { transaction.keys.or(keys) };
+            transaction.add_keys(keys);
         }
         Step::reply(b"+QUEUED\r\n")
     }
 
-    fn exec(&mut self) -> Step {
-        let Some(Transaction { commands, count, scripts, keys, is_aborted }) = self.transaction.take() else {
+    fn exec(&mut self, command: &Command, args: Args<'_, '_>) -> Step {
+        let Some(mut transaction) = self.transaction.take() else {
             return Step::error(Error::EXEC_WITHOUT_MULTI.text());
         };
+        transaction.add_keys(of_keys(command, args));
+        let Transaction { commands, count, scripts, keys, is_aborted } = transaction;
         let (target, order) = match (keys, self.watch) {
             _ if is_aborted => return self.unwatch(error(Error::EXEC_ABORT.text())),
             (Some(Class::CrossSlot), _) => return self.unwatch(error(CROSS_SLOT)),
@@ -257,7 +264,10 @@ impl Planner {
             (_, None) => (Target::Slot(CHANNEL_SLOT), Order::Pipelined),
         };
         self.watch = None;
-        let part = Part::new(target, [MULTI, &commands, EXEC].concat(), count + 2);
+        // A node recognises a refused `EXEC` of a proxy by its capital letters.
+        let exec = Vec::from_iter([&b"EXEC"[..]].into_iter().chain(args.skip(1).iter()));
+        let part =
+            Part::new(target, [MULTI, &commands, &encode(Args::from_slices(&exec))].concat(), count + 2);
         Step::Run(Request::of(Part { scripts, ..part }), Finish::Exec, order)
     }
 

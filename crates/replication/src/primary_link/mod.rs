@@ -23,6 +23,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_protocol::{Removals, SyncRefusal};
+use tanist_rdb::{Codec, Unpacker};
 use tanist_recovery::copy::Preconditions;
 use tanist_resp::encode_command;
 use tanist_text::lossless;
@@ -59,6 +60,8 @@ pub struct Handshake {
     pub observer: Option<Observer>,
     /// It has `replica-priority 0`.
     pub has_priority_zero: bool,
+    /// The strongest compression that it accepts.
+    pub compression: Option<Codec>,
     /// What this node requires of the log.
     pub preconditions: Preconditions,
     /// How its data relates to its log.
@@ -156,7 +159,7 @@ pub enum Incoming<'b> {
     /// The snapshot is complete: load it, then call [`PrimaryLink::loaded`].
     SnapshotEnd,
     /// Bytes of the log.
-    Stream(&'b [u8]),
+    Stream(Cow<'b, [u8]>),
     /// The link has failed: close it. [`PrimaryLink::closed`] schedules the next attempt.
     Failed(LinkFault),
 }
@@ -221,6 +224,8 @@ pub enum LinkAction {
 
 /// Maximum length of a line before the snapshot, in bytes.
 const MAX_LINE: usize = 4096;
+/// The log is decompressed in parts of about this many bytes, because one read can have gigabytes of it.
+const MAX_UNPACKED: usize = 4 << 20;
 /// Maximum number of log bytes kept while the snapshot is being loaded.
 const MAX_LOG_DURING_LOAD: usize = 64 << 20;
 /// Maximum pause between attempts. The first retry comes at once, the pauses then grow from `FIRST_PAUSE`.
@@ -240,6 +245,10 @@ pub struct PrimaryLink {
     line: Vec<u8>,
     /// Log bytes received while the snapshot is being loaded.
     log_during_load: Vec<u8>,
+    /// For the snapshot, and then for the log.
+    unpacker: Unpacker,
+    /// The last part of the log has reached [`MAX_UNPACKED`], so the unpacker can have more.
+    has_packed_log: bool,
     timeout: Duration,
     /// Only for a standby: the interval in which its primary logs `PING`.
     ping_period: Option<Duration>,
@@ -272,6 +281,8 @@ impl PrimaryLink {
             state: State::Retry { at: now },
             line: Vec::new(),
             log_during_load: Vec::new(),
+            unpacker: Unpacker::default(),
+            has_packed_log: false,
             timeout,
             ping_period: None,
             last_seen: now,
@@ -374,6 +385,7 @@ impl PrimaryLink {
         self.state = State::Replies { expected, request: handshake.request };
         self.line.clear();
         self.log_during_load.clear();
+        (self.unpacker, self.has_packed_log) = (Unpacker::default(), false);
         self.attached = false;
         self.paused = false;
         self.last_seen = now;
@@ -456,39 +468,37 @@ impl PrimaryLink {
     /// Parses bytes from the primary and appends the items to `incoming`.
     pub fn receive<'b>(&mut self, mut bytes: &'b [u8], now: Mono, incoming: &mut Vec<Incoming<'b>>) {
         self.last_seen = now;
-        while !bytes.is_empty() {
+        while !bytes.is_empty() || self.has_packed_log() {
             bytes = match &mut self.state {
                 State::Stream => {
-                    incoming.push(Incoming::Stream(bytes));
-                    return;
+                    let log = self.unpack(bytes, MAX_UNPACKED);
+                    self.has_packed_log = matches!(&log, Ok(Cow::Owned(log)) if log.len() >= MAX_UNPACKED);
+                    return incoming.push(log.map_or_else(Incoming::Failed, Incoming::Stream));
                 }
                 State::Replies { .. } | State::SnapshotHead => self.read_line(bytes, incoming),
                 State::SnapshotBytes { left } => {
                     let n = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len());
                     let (data, rest) = bytes.split_at(n);
                     *left -= n as u64;
-                    let over = *left == 0;
-                    incoming.push(Incoming::Snapshot(Cow::Borrowed(data)));
-                    if over {
-                        self.state = State::Load;
-                        incoming.push(Incoming::SnapshotEnd);
-                    }
+                    let is_over = *left == 0;
+                    self.pass_snapshot([Cow::Borrowed(data)], is_over, incoming);
                     rest
                 }
                 State::SnapshotMark { mark, held } => {
-                    let over = read_until_mark(mark, held, bytes, incoming);
-                    if over {
-                        self.state = State::Load;
-                        incoming.push(Incoming::SnapshotEnd);
-                    }
+                    let pieces = hold_back_mark(mark.len(), held, bytes);
+                    let is_over = held == mark;
+                    self.pass_snapshot(pieces, is_over, incoming);
                     &[]
                 }
+                // After a snapshot with a length, the log follows at once.
                 State::Load => {
-                    // After a snapshot with a length, the log follows at once.
-                    if self.log_during_load.len() + bytes.len() > MAX_LOG_DURING_LOAD {
-                        incoming.push(fault("too much log data before the snapshot was loaded"));
+                    match self.unpack(bytes, MAX_LOG_DURING_LOAD + 1) {
+                        Ok(log) if self.log_during_load.len() + log.len() > MAX_LOG_DURING_LOAD => {
+                            incoming.push(fault("too much log data before the snapshot was loaded"));
+                        }
+                        Ok(log) => self.log_during_load.extend_from_slice(&log),
+                        Err(fault) => incoming.push(Incoming::Failed(fault)),
                     }
-                    self.log_during_load.extend_from_slice(bytes);
                     return;
                 }
                 State::Retry { .. } | State::Connect { .. } => return,
@@ -496,6 +506,61 @@ impl PrimaryLink {
             if matches!(incoming.last(), Some(Incoming::Failed(_))) {
                 return;
             }
+        }
+    }
+
+    /// Returns whether [`PrimaryLink::receive`] has more of the log without further bytes. None should be read until then.
+    #[must_use]
+    pub fn has_packed_log(&self) -> bool {
+        self.has_packed_log && self.state == State::Stream
+    }
+
+    /// Returns the bytes, decompressed if the primary compresses them. That stops after about `limit` bytes.
+    #[inline]
+    fn unpack<'b>(&mut self, bytes: &'b [u8], limit: usize) -> Result<Cow<'b, [u8]>, LinkFault> {
+        let mut plain = self.unpacker.feed(bytes);
+        if self.unpacker.position().is_some() {
+            while plain.len() < limit
+                && self
+                    .unpacker
+                    .unpack(plain.to_mut())
+                    .map_err(|_| LinkFault::Protocol("invalid compressed data"))?
+            {}
+            if self.unpacker.is_complete() && self.unpacker.rest() != Some(&[]) {
+                return Err(LinkFault::Protocol("bytes after the end of its compressed data"));
+            }
+        }
+        Ok(plain)
+    }
+
+    /// Passes on bytes of the snapshot, and its end. They are decompressed here, because they may become a file of this node.
+    fn pass_snapshot<'b>(
+        &mut self,
+        pieces: impl IntoIterator<Item = Cow<'b, [u8]>>,
+        is_over: bool,
+        incoming: &mut Vec<Incoming<'b>>,
+    ) {
+        for piece in pieces {
+            let plain = match piece {
+                Cow::Borrowed(bytes) => self.unpack(bytes, usize::MAX),
+                Cow::Owned(bytes) => {
+                    self.unpack(&bytes, usize::MAX).map(|plain| Cow::Owned(plain.into_owned()))
+                }
+            };
+            match plain {
+                Ok(plain) if plain.is_empty() => {}
+                Ok(plain) => incoming.push(Incoming::Snapshot(plain)),
+                Err(fault) => return incoming.push(Incoming::Failed(fault)),
+            }
+        }
+        if is_over {
+            // Valkey leaves the checksum of a compressed snapshot to its frame.
+            let unpacker = std::mem::take(&mut self.unpacker);
+            if unpacker.position().is_some() && !unpacker.is_complete() {
+                return incoming.push(fault("incomplete compressed data"));
+            }
+            self.state = State::Load;
+            incoming.push(Incoming::SnapshotEnd);
         }
     }
 
@@ -655,31 +720,12 @@ fn may_pass(line: &[u8]) -> bool {
         .any(|p| line.starts_with(p))
 }
 
-/// Passes on snapshot bytes except the last ones, which may be the mark. Returns whether they are.
-fn read_until_mark<'b>(
-    mark: &[u8; 40],
-    held: &mut Vec<u8>,
-    bytes: &'b [u8],
-    incoming: &mut Vec<Incoming<'b>>,
-) -> bool {
-    let keep = mark.len();
-    if bytes.len() >= keep {
-        if !held.is_empty() {
-            incoming.push(Incoming::Snapshot(Cow::Owned(std::mem::take(held))));
-        }
-        let (out, tail) = bytes.split_at(bytes.len() - keep);
-        if !out.is_empty() {
-            incoming.push(Incoming::Snapshot(Cow::Borrowed(out)));
-        }
-        held.extend_from_slice(tail);
-    } else {
-        held.extend_from_slice(bytes);
-        if held.len() > keep {
-            let out = held.drain(..held.len() - keep).collect();
-            incoming.push(Incoming::Snapshot(Cow::Owned(out)));
-        }
-    }
-    held == mark
+/// Returns the bytes of a snapshot except the last `keep` ones, which may be the mark and stay in `held`.
+fn hold_back_mark<'b>(keep: usize, held: &mut Vec<u8>, bytes: &'b [u8]) -> [Cow<'b, [u8]>; 2] {
+    let (passed, tail) = bytes.split_at(bytes.len().saturating_sub(keep));
+    held.extend_from_slice(tail);
+    let earlier = held.drain(..held.len().saturating_sub(keep)).collect();
+    [Cow::Owned(earlier), Cow::Borrowed(passed)]
 }
 
 /// Encodes the handshake. Returns the expected replies too.

@@ -16,6 +16,7 @@ fn handshake(password: &str) -> Handshake {
         removals: Default::default(),
         observer: None,
         has_priority_zero: false,
+        compression: None,
         user: String::new(),
         password: password.into(),
         port: 7001,

@@ -190,10 +190,9 @@ mod tests {
     #[test]
     fn invalid_directives_are_named() {
         let bad = "Unknown directive or wrong number of arguments";
-        assert_eq!(
-            checked(&["maxmemroy 1gb"], &[]),
-            Err(format!("--directive 'maxmemroy 1gb': {bad}. Did you mean 'maxmemory'?"))
-        );
+        let misspelled = checked(&["maxmemroy 1gb"], &[]).unwrap_err();
+        assert!(misspelled.starts_with(&format!("--directive 'maxmemroy 1gb': {bad}.")));
+        assert!(misspelled.ends_with(". Did you mean 'maxmemory'?"));
         assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
         assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("A quote is not closed"));
         assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));

@@ -87,6 +87,19 @@ fn flush_is_undone_and_a_transaction_stays_whole() {
 }
 
 #[test]
+fn documents_and_filters_are_restored_from_the_log() {
+    let dir = GroupDir::started("cluster", &SINGLE);
+    send(dir.port, &["CONFIG SET json-commands yes bloom-commands yes", "JSON.SET k $ [1,2]", "BF.ADD f a"]);
+    let _backup = follow(&dir);
+    send(dir.port, &["JSON.NUMINCRBY k $[*] 1", "BF.ADD f b", "FLUSHALL", "SET later 1"]);
+    await_success(&dir, "backup search archive --key later");
+    succeeds(run(&dir, "restore archive --before FLUSHALL --yes"), "Restored 2 keys");
+    assert_eq!(["JSON.GET k", "BF.MEXISTS f a b c"].map(|line| call(dir.port, line)), ["[2,3]", "1 1 0"]);
+    send(dir.port, &["CONFIG SET json-commands no"]);
+    assert!(call(dir.port, "JSON.GET k").contains("unknown command"));
+}
+
+#[test]
 fn printed_command_undoes_a_restore_from_any_directory_and_leaves_other_keys_alone() {
     let dir = GroupDir::started("cluster", &SINGLE);
     send(dir.port, &["MSET key old other old"]);

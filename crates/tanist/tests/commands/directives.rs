@@ -183,13 +183,13 @@ fn scan_that_continues_on_a_node_with_another_hash_seed_skips_nothing() {
 #[test]
 fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     let dir = directory("version");
-    fs::write(dir.join("dump.rdb"), b"REDIS0015\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
+    fs::write(dir.join("dump.rdb"), b"REDIS0018\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
     let server = start_in(dir, &[], "server", &[]);
     assert_eq!(server.call("GET k").unwrap(), "v");
 
     let options = ["--rdb-version-check", "relaxed", "--appendonly", "yes"];
     let mut server = start("server", &options);
-    let body = b"\0\x01w\x51\0";
+    let body = b"\0\x01w\x52\0";
     let payload = [&body[..], &tanist_rdb::Crc64::of(body).to_le_bytes()].concat();
     let restore = |server: &Server, key: &[u8]| {
         let mut client = server.connect().unwrap();

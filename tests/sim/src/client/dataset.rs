@@ -4,6 +4,7 @@
 //! Clients never read it, but all nodes must agree on it. The result of each change depends on the old value
 //! or on other elements, so a key or element that a snapshot leaves out stays wrong.
 
+use crate::plan::WorkPlan;
 use tanist_types::{Epoch, Rng};
 
 /// The epoch of the group from which a snapshot is copied. No simulated group gets that far.
@@ -17,7 +18,7 @@ const COLLECTIONS: u64 = 2;
 const ELEMENTS: u64 = 48;
 
 /// Commands that create the data. All keys begin with `tag`.
-pub(crate) fn fill(tag: &str) -> Vec<Vec<String>> {
+pub(crate) fn fill(work: &WorkPlan, tag: &str) -> Vec<Vec<String>> {
     let mut commands: Vec<Vec<String>> =
         (0..STRINGS).map(|i| words(&["SET", &format!("{tag}counter:{i}"), &i.to_string()])).collect();
     for i in 0..COLLECTIONS {
@@ -33,12 +34,32 @@ pub(crate) fn fill(tag: &str) -> Vec<Vec<String>> {
         commands.push(create("ZADD", "zset", &|n| vec![n.to_string(), member(n)]));
         let entry = |_| words(&["XADD", &format!("{tag}stream:{i}"), "*", "field", "value"]);
         commands.extend((0..ELEMENTS).map(entry));
+        if work.modules {
+            let members =
+                Vec::from_iter((0..ELEMENTS).map(|n| format!(r#""m{n}":{{"count":{n},"log":["first"]}}"#)));
+            commands.push(words(&[
+                "JSON.SET",
+                &format!("{tag}document:{i}"),
+                "$",
+                &format!("{{{}}}", members.join(",")),
+            ]));
+            commands.push(words(&["DEL", &format!("{tag}filter:{i}")]));
+            commands.push(words(&[
+                "BF.RESERVE",
+                &format!("{tag}filter:{i}"),
+                "0.001",
+                ["4", "9000"][i as usize % 2],
+            ]));
+        }
     }
     commands
 }
 
 /// Draws a command that changes the data.
-pub(super) fn change(rng: &mut Rng, tag: &str) -> Vec<String> {
+pub(super) fn change(rng: &mut Rng, work: &WorkPlan, tag: &str) -> Vec<String> {
+    if work.modules && rng.chance(2, 3) {
+        return change_module_value(rng, tag);
+    }
     let counter = format!("{tag}counter:{}", rng.below(STRINGS));
     let member = format!("member:{}", rng.below(ELEMENTS));
     let kind = ["list", "set", "hash", "zset", "stream"][rng.below(5) as usize];
@@ -60,6 +81,25 @@ pub(super) fn change(rng: &mut Rng, tag: &str) -> Vec<String> {
         (_, "zset") => words(&["ZINCRBY", &key, "1", &member]),
         _ => words(&["XADD", &key, "MAXLEN", &ELEMENTS.to_string(), "*", "field", &member]),
     }
+}
+
+fn change_module_value(rng: &mut Rng, tag: &str) -> Vec<String> {
+    let (index, member) = (rng.below(COLLECTIONS), format!("$.m{}", rng.below(ELEMENTS)));
+    let (document, filter) = (format!("{tag}document:{index}"), format!("{tag}filter:{index}"));
+    match rng.below(12) {
+        0..4 => words(&["BF.ADD", &filter, &rng.next_u64().to_string()]),
+        4..7 => words(&["JSON.NUMINCRBY", &document, &format!("{member}.count"), "1"]),
+        7 => words(&["JSON.NUMINCRBY", &document, "$[?(@.count<30)].count", "0.5"]),
+        8 => words(&["JSON.ARRAPPEND", &document, &format!("{member}.log"), "1"]),
+        9 => words(&["JSON.ARRPOP", &document, &format!("{member}.log"), "0"]),
+        10 => words(&["JSON.DEL", &document, &format!("{member}.extra")]),
+        _ => words(&["JSON.MERGE", &document, &member, r#"{"extra":true}"#]),
+    }
+}
+
+/// Returns whether a change has failed because its document was not created yet, or was lost with the other data.
+pub(super) fn lacks_document(error: &[u8]) -> bool {
+    error.ends_with(b"a key that doesn't exist") || error.ends_with(b"must be created at the root")
 }
 
 /// Draws a write that changes the data differently if it is applied twice, or to an older value.

@@ -85,6 +85,7 @@ pub(super) fn draw(
         return Op::Change {
             words: dataset::change(
                 rng,
+                work,
                 client.split_inclusive('}').next().filter(|tag| tag.starts_with('{')).unwrap_or_default(),
             ),
         };
@@ -243,7 +244,7 @@ impl Op {
     /// Reports the replies to the oracle. After `Done` the connection can be used again.
     pub(super) fn evaluate(&self, server: &str, replies: &[Value], oracle: &mut Oracle) -> Outcome {
         for error in replies.iter().filter_map(Value::as_error) {
-            if !has_code(error, REFUSALS) && !has_code(error, UNCERTAIN) {
+            if !has_code(error, REFUSALS) && !has_code(error, UNCERTAIN) && !dataset::lacks_document(error) {
                 oracle.fail(format!("{server} answers {self} with {}", String::from_utf8_lossy(error)));
             }
         }

@@ -134,7 +134,7 @@ impl World {
     pub(crate) fn fill_slots(&mut self) -> Result<(), Failure> {
         for (tag, slot) in self.client_slots() {
             let kept = ["SET", &format!("{tag}kept"), "1"].map(str::to_owned).to_vec();
-            let shared = if self.plan.work.shared_data { fill(&tag) } else { Vec::new() };
+            let shared = if self.plan.work.shared_data { fill(&self.plan.work, &tag) } else { Vec::new() };
             self.servers_of(slot)
                 .into_iter()
                 .for_each(|owner| self.order_all(owner, &[vec![kept.clone()], shared.clone()].concat()));

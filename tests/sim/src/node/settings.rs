@@ -40,9 +40,13 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("quorum-commit", vec![if s.commits { "yes" } else { "no" }]),
         ("quorum-commit-lease", vec![&lease]),
         ("replica-reads", vec![s.replica_reads]),
+        ("repl-compression", vec![s.compression]),
         ("replica-read-timeout", vec!["200"]),
         ("primary-resume-timeout", vec![if s.resumes { "3" } else { "0" }]),
     ];
+    if plan.work.modules {
+        lines.extend([("json-commands", vec!["yes"]), ("bloom-commands", vec!["yes"])]);
+    }
     if plan.work.second_database && index + 1 == plan.nodes {
         lines.push(("databases", vec!["1"]));
     }

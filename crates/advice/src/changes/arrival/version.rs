@@ -7,7 +7,7 @@ use super::{Hosts, Plan};
 use crate::changes::{Rejection, require};
 
 /// The first version of Redis whose snapshots `rdb-version-check strict` refuses. Valkey reports 7.2, and sends a replica what it can read.
-const UNREADABLE_REDIS: (u32, u32) = (8, 9);
+const UNREADABLE_REDIS: (u32, u32) = (8, 13);
 
 /// Fails if the node would have to copy such a server. Returns a warning for each one that may become the primary later.
 /// `check` is its `rdb-version-check`.
@@ -54,9 +54,9 @@ mod tests {
                 Hosts::of(&format!("3; 1 log=a replicas redis={primary}; 2 of=1 log=a redis={replica}"));
             require_readable(&hosts.plan().unwrap(), &hosts, check).ok().map(|warnings| warnings.len())
         };
-        assert_eq!(warnings("8.10.0", "8.8.0", "strict"), None);
-        assert_eq!(warnings("8.8.0", "8.10.0", "strict"), Some(1));
-        assert_eq!(warnings("8.10.0", "8.10.0", "relaxed"), Some(0));
+        assert_eq!(warnings("8.14.0", "8.12.0", "strict"), None);
+        assert_eq!(warnings("8.12.0", "8.14.0", "strict"), Some(1));
+        assert_eq!(warnings("8.14.0", "8.14.0", "relaxed"), Some(0));
     }
 
     #[test]
@@ -64,7 +64,7 @@ mod tests {
         let is_refused = |version: &str| {
             unreadable(&Process { redis_version: Some(version.into()), ..Process::default() }).is_some()
         };
-        assert_eq!(["7.2.4", "7.10.0", "8.8.9", ""].map(is_refused), [false; 4]);
-        assert_eq!(["8.10.0", "8.10.1", "10.0.0"].map(is_refused), [true; 3]);
+        assert_eq!(["7.2.4", "7.10.0", "8.12.9", ""].map(is_refused), [false; 4]);
+        assert_eq!(["8.14.0", "8.14.1", "10.0.0"].map(is_refused), [true; 3]);
     }
 }

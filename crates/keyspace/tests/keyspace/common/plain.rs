@@ -48,6 +48,7 @@ pub(crate) fn plain(value: ValueRef<'_>) -> Plain {
             Plain::SortedSet(members)
         }
         ValueRef::Stream(stream) => Plain::Stream(entries(stream), metadata(stream)),
+        ValueRef::Document(_) | ValueRef::BloomFilter(_) => unreachable!("only the node's tests store these"),
     }
 }
 
@@ -68,6 +69,9 @@ impl Rebuilt {
             CollectionInfo::List(list) => (Plain::List(Vec::new()), list.nodes().len()),
             CollectionInfo::Stream(stream) => {
                 (Plain::Stream(Vec::new(), String::new()), stream.nodes().len())
+            }
+            CollectionInfo::Document(_) | CollectionInfo::BloomFilter(_) => {
+                unreachable!("only the node's tests store these")
             }
         };
         Rebuilt { plain, stream: Stream::default(), missing }

@@ -121,7 +121,7 @@ impl<'a, 'b> AccessRequest<'a, 'b> {
     }
 
     fn check_keys(&self, selector: &Selector) -> Result<(), Denied> {
-        if selector.has_all_keys() || self.command.keys.is_empty() {
+        if selector.has_all_keys() {
             return Ok(());
         }
         let mut denied = None;

@@ -7,7 +7,7 @@ pub(super) mod users;
 use crate::clients::acl::sentence;
 use crate::commands::prelude::*;
 use tanist_acl::random_password;
-use tanist_text::acl::{CATEGORIES, EMPTY_CATEGORIES};
+use tanist_text::acl::{CATEGORIES, OPTIONAL_CATEGORIES};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("acl", Family::Server, "Manages users and their permissions.").since("6.0.0"),
@@ -42,19 +42,21 @@ fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(usage(args));
     }
     let Some(category) = args.get(2) else {
+        let names =
+            Vec::from_iter(CATEGORIES.into_iter().chain(ctx.node.config.modules().map(|it| it.category())));
         let mut reply = ctx.reply();
-        reply.array(CATEGORIES.len());
-        for name in CATEGORIES {
+        reply.array(names.len());
+        for name in names {
             reply.bulk_str(name);
         }
         return Ok(());
     };
     let category = String::from_utf8_lossy(category).to_ascii_lowercase();
-    if !CATEGORIES.iter().chain(&EMPTY_CATEGORIES).any(|name| *name == category) {
+    if !CATEGORIES.iter().chain(&OPTIONAL_CATEGORIES).any(|name| *name == category) {
         return Err(Error::new(format!("ERR Unknown category '{}'", quoted(args.at(2)))));
     }
     let commands: Vec<&str> =
-        ctx.node.table.all().filter(|(_, c)| c.in_category(&category)).map(|(_, c)| c.full_name).collect();
+        ctx.node.table.offered().filter(|c| c.in_category(&category)).map(|c| c.full_name).collect();
     let mut reply = ctx.reply();
     reply.array(commands.len());
     for name in commands {

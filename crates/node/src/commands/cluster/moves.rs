@@ -96,6 +96,12 @@ fn migrateslots(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return Err(refused(Refusal::Moving(slot)));
         }
         (all, rest) = (all.union(&slots), &more[at + 2..]);
+        // Nodes log in on the bus, so they need no user for this.
+        if let [auth, _user, _password, more @ ..] = rest
+            && auth.eq_ignore_ascii_case(b"AUTH")
+        {
+            rest = more;
+        }
         moves.push((slots, target));
     }
     for (slots, target) in moves {

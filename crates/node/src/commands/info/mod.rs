@@ -67,7 +67,7 @@ const SECTIONS: [Section; 21] = [
     section("replication", "Replication", ByDefault, replication::replication),
     section("cpu", "CPU", ByDefault, server::cpu),
     section("hotkeys", "Hotkeys", InAll, stats::hot_keys),
-    section("modules", "Modules", ByDefault, |_, _| {}),
+    section("modules", "Modules", ByDefault, server::modules),
     section("commandstats", "Commandstats", InAll, commands::commandstats),
     section("errorstats", "Errorstats", ByDefault, commands::errorstats),
     section("latencystats", "Latencystats", InAll, commands::latencystats),

@@ -153,3 +153,10 @@ pub(super) fn debug(from: &Source<'_>, f: &mut Fields) {
     let ids: Vec<_> = segments.map(|segment| format!("{}@{}", segment.id, segment.start.0)).collect();
     f.put("tanist_replids", ids.join(" "));
 }
+
+pub(super) fn modules(from: &Source<'_>, f: &mut Fields) {
+    for module in from.node.config.modules() {
+        let (name, version) = (module.name(), tanist_config::Module::VERSION);
+        f.put("module", format!("name={name},ver={version},api=1,filters=0,usedby=[],using=[],options=[]"));
+    }
+}

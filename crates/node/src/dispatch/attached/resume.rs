@@ -178,6 +178,7 @@ fn restores_state(session: &Session, command: &Command) -> bool {
     let is_state = matches!(
         command.family,
         Family::Connection | Family::Cluster | Family::Pubsub | Family::Transactions
-    ) && !CallTraits::of(command).logs();
+    ) && !CallTraits::of(command).logs()
+        || command.full_name == "himport|prepare";
     super::is_repeatable(command) && command.full_name != "exec" && (is_state || session.multi.is_some())
 }

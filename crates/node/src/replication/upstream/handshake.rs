@@ -5,7 +5,7 @@ use crate::input::Peer;
 use crate::log::Log;
 use crate::output::Outputs;
 use crate::replication::search::peer_password;
-use crate::replication::{Author, Repl, Source};
+use crate::replication::{Author, Repl, Source, strongest_codec};
 use std::net::IpAddr;
 use tanist_config::ServerConfig;
 use tanist_keyspace::KeyList;
@@ -62,14 +62,14 @@ impl Upstream {
 }
 
 impl Repl {
-    /// Returns whether a change of the configuration makes the address wrong that the primary has for this replica. After a
-    /// restart, that primary would not find the replica, and replace its newer data.
+    /// Returns whether a change of the configuration makes the compression or the address wrong that the primary has for this
+    /// replica. After a restart, that primary would not find the replica, and replace its newer data.
     pub(crate) fn must_announce_again(&self, old: &ServerConfig, new: &ServerConfig) -> bool {
         let has_moved = announced_port(old) != announced_port(new)
             || announced_host(old) != announced_host(new)
             || announced_host(new).is_none() && old.bind != new.bind;
         // While TLS is being turned on, the present link may be the only one that works.
-        has_moved
+        (has_moved || strongest_codec(old) != strongest_codec(new))
             && old.tls_replication == new.tls_replication
             && self.role.upstream().is_some_and(|up| !up.copies_back())
             && !self.role.failover_runs()
@@ -129,6 +129,7 @@ impl Repl {
             request,
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
+            compression: strongest_codec(config),
             has_priority_zero: config.replica_priority == 0,
             preconditions: Preconditions::of(&self.as_replica(source, log)),
             consistency: self.election.consistency(),

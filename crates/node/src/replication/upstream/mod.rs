@@ -98,7 +98,7 @@ struct Connection {
     sync: Option<FullSync>,
     unapplied: Unapplied,
     /// Reasons for which reading from the primary is paused, indexed by [`HeldBy`].
-    held: [bool; 2],
+    held: [bool; 3],
     /// Why it has ended while its snapshot or its entries wait to be applied.
     closed_early: Option<String>,
 }
@@ -110,6 +110,8 @@ pub(crate) enum HeldBy {
     File,
     /// A script or transaction is suspended.
     Suspended,
+    /// Received bytes are not decompressed yet.
+    Packed,
 }
 
 impl Upstream {

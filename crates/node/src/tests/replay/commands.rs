@@ -49,10 +49,18 @@ pub(super) const TEMPLATES: &str = "\
     EVAL redis.call('set',KEYS[1],redis.call('time')[2]..math.random()..redis.call('pttl',KEYS[2])) 2 %s %k|\
     EVAL redis.call('rpush',KEYS[1],redis.call('spop',KEYS[2]),redis.call('randomkey'))redis.call('incr',KEYS[1]) 2 %l %e|\
     EVAL redis.call('rpush',KEYS[1],'x',unpack(redis.call('hkeys',KEYS[2]))) 2 %l %h|\
+    LMOVEM %l %l LEFT RIGHT COUNT 2 BULK|LMOVEM %l %l RIGHT RIGHT EXACTLY 2 OBO|BLMOVEM %l %l LEFT LEFT 0 COUNT 3 OBO|\
+    ZMOVE %z %z BYSCORE 0 2 COUNT 2|BZMOVE %z %z MAX 0|ZMOVEMEMBER %z %z MEMBERS 2 %v %v|MOVE %k %db REPLACE|HIMPORT PREPARE s %v z|HIMPORT SET %k s %v 1|\
+    JSON.SET %j $ {\"a\":[1,2.5,\"x\"],\"b\":true}|JSON.SET %j $.%v %n|JSON.SET %j $.%v [1,2] NX|JSON.SET %j $.a [0.1] FPHA FP16|\
+    JSON.MSET %j $ [[1],2] %j $[0] %n|JSON.MERGE %j $ {\"a\":null,\"c\":[]}|JSON.MERGE %j $..[0] %n|JSON.DEL %j $.%v|\
+    JSON.FORGET %j $..[0]|JSON.CLEAR %j $..[1]|JSON.TOGGLE %j $.*|JSON.STRAPPEND %j $..* \"y\"|JSON.NUMINCRBY %j $..* %n|\
+    JSON.NUMMULTBY %j $..* 0.3|JSON.NUMPOWBY %j $..* %n|JSON.ARRAPPEND %j $.* %n|JSON.ARRINSERT %j .a 0 {}|\
+    JSON.ARRPOP %j $.* %n|JSON.ARRTRIM %j $.* 1 %n|\
+    BF.RESERVE %b 0.1 2|BF.ADD %b %v|BF.MADD %b %v %v %v|BF.INSERT %b CAPACITY 2 NONSCALING ITEMS %v %v %v|BF.LOADCHUNK %b 2 %v|\
     GET %s|EXISTS %k %k|HGETALL %h|KEYS *";
 
-/// The first letters of the keys: strings, HyperLogLogs, lists, sets, hashes, sorted sets and streams.
-const TYPES: [&str; 7] = ["s", "p", "l", "e", "h", "z", "x"];
+/// The first letters of the keys: strings, HyperLogLogs, lists, sets, hashes, sorted sets, streams, documents and filters.
+const TYPES: [&str; 9] = ["s", "p", "l", "e", "h", "z", "x", "j", "b"];
 
 /// Returns the words of a random command; `%dump` is left to the caller. `now` is in Unix milliseconds, and `ids` are
 /// those of earlier stream entries.

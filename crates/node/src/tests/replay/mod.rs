@@ -30,6 +30,9 @@ fn random_world(rng: &mut Rng) -> World {
     for directive in LOW_LIMITS {
         config.set(directive, &[pick(rng, &["1", "2", "128"])]).expect("a directive");
     }
+    for module in tanist_config::Module::ALL {
+        config.set(module.directive(), &["yes"]).expect("a directive");
+    }
     let mut w = World::with(config.clone());
     let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], secret: 4, rng: rng.next_u64() };
     w.node = Node::new(config, w.node.identity, seeds, w.now);
@@ -111,6 +114,8 @@ fn other_world(rng: &mut Rng) -> World {
 }
 
 fn load(mut w: World, log: &[u8]) -> World {
+    // As in a restore, the log has no blocks.
+    w.node.data.set_origin(tanist_keyspace::Origin::Tanist);
     w.node.load_files_begin(0, w.now, &mut w.outs);
     w.node.load_file_bytes(w.now, log, &mut w.outs).expect("a valid file");
     w.node.load_file_end(w.now, true, &mut w.outs).expect("a whole file");
@@ -185,7 +190,7 @@ fn random_commands_include_every_write_command() {
         let start = name.replace('|', " ").to_uppercase() + " ";
         TEMPLATES.split('|').any(|template| template.starts_with(&start))
     };
-    let table = CommandTable::new(&crate::commands::all::commands(), &[]);
+    let table = CommandTable::new(&crate::commands::all::commands(), &[], &[]);
     let writes = table.all().filter(|(_, command)| command.flags.has(Flags::WRITE));
     let missing: Vec<&str> =
         writes.map(|(_, c)| c.full_name).filter(|name| !is_used(name) && !OTHERS.contains(name)).collect();
@@ -247,7 +252,7 @@ fn renamed_command_is_applied_under_its_original_name() {
     let mut w = World::new();
     let rename =
         tanist_config::Rename { old: "del".into(), new: "drop".into(), source_line: Default::default() };
-    w.node.table = CommandTable::new(&crate::commands::all::commands(), &[rename]).into();
+    w.node.table = CommandTable::new(&crate::commands::all::commands(), &[rename], &[]).into();
     let copy = load(w, &encode(&["MSET a 1 b 1 c 1", "DEL a", "DROP b"]));
     assert_eq!(copy.node.data.total_keys(), 1);
 }
