@@ -132,6 +132,8 @@ impl Node {
         if !self.commit.is_open(at) {
             self.pass_gate(at, before, now, outs);
         }
+        #[cfg(debug_assertions)]
+        outs.note_end_of_step(before);
         if ALL && self.repl.guards_reads() {
             self.ask_for_reads(now, outs);
         }

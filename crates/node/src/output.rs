@@ -352,6 +352,9 @@ pub struct Outputs {
     relayed: Vec<(SessionId, Bytes)>,
     /// Delayed commands may run now, because a component has changed its state.
     releases_paused: bool,
+    /// The number of outputs of the steps that have ended.
+    #[cfg(debug_assertions)]
+    ended: usize,
 }
 
 impl Outputs {
@@ -423,6 +426,10 @@ impl Outputs {
 
     /// Removes and returns the outputs from index `first` on.
     pub(crate) fn split_off(&mut self, first: usize) -> Vec<Output> {
+        #[cfg(debug_assertions)]
+        {
+            self.ended = self.ended.min(first);
+        }
         self.items.split_off(first.min(self.items.len()))
     }
 
@@ -431,9 +438,23 @@ impl Outputs {
         self.items.extract_if(first.., |output| matches!(output, Output::Resume(_))).collect()
     }
 
+    /// Records the end of the step whose outputs begin at index `first`.
+    ///
+    /// # Panics
+    /// If another step has ended within it. The reply gate would then reorder the outputs of the two.
+    #[cfg(debug_assertions)]
+    pub(crate) fn note_end_of_step(&mut self, first: usize) {
+        assert!(first >= self.ended, "a step has ended within another one");
+        self.ended = self.items.len();
+    }
+
     /// Removes and returns all outputs in order, keeping the capacity.
     pub fn drain(&mut self) -> std::vec::Drain<'_, Output> {
         debug_assert!(!self.has_relayed(), "a step has ended without `send_relayed`");
+        #[cfg(debug_assertions)]
+        {
+            self.ended = 0;
+        }
         self.items.drain(..)
     }
 

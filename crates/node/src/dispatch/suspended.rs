@@ -150,7 +150,7 @@ impl Node {
         }
         self.flush_after_suspension(now, outs);
         for (attempt, bytes) in held {
-            self.primary_bytes(now, attempt, &bytes, outs);
+            self.take_primary_bytes(now, attempt, &bytes, outs);
         }
         if let Some((attempt, why)) = self.repl.role.upstream_mut().and_then(|up| up.take_deferred_close()) {
             self.primary_closed(attempt, why, now, outs);

@@ -95,6 +95,24 @@ fn read_of_five_members_waits_for_a_majority() {
 }
 
 #[test]
+fn reply_of_a_suspended_script_follows_those_that_wait_for_a_commit() {
+    let mut c = group_with(5, "committed");
+    uncommitted(&mut c, &["SET a 1"]);
+    let mut reader = Reader::new(&mut c, &["GET a"]);
+    let script = b"EVAL_RO \"for i = 1, 5000 do redis.call('ping') end return 2\" 0\r\n";
+    c.members[1].world.raw(reader.id, script);
+    assert!(c.members[1].world.node.scripting.is_suspended());
+    // The notice of the commit arrives while the script runs.
+    c.members[1].frozen = true;
+    freeze(&mut c, &[2, 3, 4], false);
+    c.members[1].frozen = false;
+    (0..c.wires.len()).for_each(|wire| _ = c.deliver(wire));
+    assert!(c.members[1].world.node.scripting.is_suspended());
+    c.advance_times(3, 1);
+    assert_eq!(reader.received(&mut c), ["1", ":2"]);
+}
+
+#[test]
 fn reads_fail_without_an_answer_and_other_commands_do_not_wait() {
     let mut c = group_with(3, "linearizable");
     freeze(&mut c, &[0], true);
@@ -104,6 +122,7 @@ fn reads_fail_without_an_answer_and_other_commands_do_not_wait() {
     c.advance_times(21, 100);
     assert!(reader.received(&mut c)[0].starts_with("-MASTERDOWN The primary has not confirmed"));
     assert!(reader.send(&mut c, "DBSIZE")[0].starts_with("-MASTERDOWN"), "without another wait");
+    assert!(c.run(1, "INFO replication").contains("tanist_reads_overdue:1"));
     freeze(&mut c, &[0], false);
     assert_eq!(reader.send(&mut c, "GET a"), ["(nil)"]);
 }
