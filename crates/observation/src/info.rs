@@ -46,6 +46,8 @@ record! {
         local_reads: u64 = "tanist_local_reads",
         /// is 1 if a replica follows a node that cannot confirm reads.
         reads_unconfirmed: u8 = "tanist_reads_unconfirmed",
+        /// is 1 while the primary of a replica has not confirmed its reads in time.
+        reads_overdue: u8 = "tanist_reads_overdue",
         loaded_bytes: u64 = "loading_loaded_bytes",
         loaded_percent: f64 = "loading_loaded_perc",
         saves: u64 = "rdb_saves",

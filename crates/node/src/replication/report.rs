@@ -149,6 +149,9 @@ impl Repl {
         } else if self.reads.local > 0 {
             line("tanist_local_reads", &self.reads.local);
         }
+        if self.reads.is_overdue() {
+            line("tanist_reads_overdue", &1);
+        }
         if self.role.upstream().is_some_and(|up| up.link.is_streaming() && !up.answers_reads()) {
             line("tanist_reads_unconfirmed", &1);
         }

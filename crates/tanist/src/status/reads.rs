@@ -34,7 +34,9 @@ impl Reads {
         let primary = if commits { Promise::Linearizable } else { Promise::Acknowledged };
         let replicas = running().filter(|(node, _)| !node.is_primary).map(|(node, info)| {
             match node.config.replica_reads {
-                ReplicaReads::Linearizable | ReplicaReads::Committed if info.reads_unconfirmed.is_some() => {
+                ReplicaReads::Linearizable | ReplicaReads::Committed
+                    if info.reads_unconfirmed.or(info.reads_overdue).is_some() =>
+                {
                     Promise::Refused
                 }
                 ReplicaReads::Linearizable => primary,
