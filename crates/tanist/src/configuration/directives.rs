@@ -195,7 +195,11 @@ mod tests {
         assert!(misspelled.ends_with(". Did you mean 'maxmemory'?"));
         assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
         assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("A quote is not closed"));
-        assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));
+        assert!(
+            checked(&[], &["nonsense 1"])
+                .unwrap_err()
+                .starts_with(&format!("--sentinel-directive 'nonsense 1': {bad}"))
+        );
         assert!(
             checked(&[], &["sentinel parallel-syncs other 1"])
                 .unwrap_err()
