@@ -29,8 +29,10 @@ class Users:
         self.commands = both + sorted(subs[0] & subs[1])
         # Valkey 9.1.0 does not check all databases of these commands, which later versions have corrected.
         faulty = ["move", "copy"] if "valkey_version:9.1.0" in text(links[1].ask("INFO", "server")) else []
+        # These have the options of Valkey 9.2, so they accept more arguments.
+        extended = ["exec", "move", "sismember"] if "valkey_version:9.1." in text(links[1].ask("INFO", "server")) else []
         # Valkey checks no key of a PFMERGE without sources.
-        self.dry_runs = [name for name in self.commands if name not in [*faulty, "pfmerge"]]
+        self.dry_runs = [name for name in self.commands if name not in [*faulty, *extended, "pfmerge"]]
 
     def rule(self, in_selector=False):
         r = self.rng

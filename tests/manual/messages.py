@@ -203,6 +203,16 @@ CASES = [
         fill={"FORGET": "FORGET $(redis-cli CLUSTER MYID)"},
         client="redis-cli -p 6380",
     ),
+    Remedy(
+        "group --quorum-commit",
+        "tanist doctor --reads replicas",
+        ["CONFIG SET replica-reads linearizable"],
+        "tanist doctor --reads replicas --fail-on critical",
+        fill={
+            "CONFIG": "for port in 6379 6380 6381; do redis-cli -p $port CONFIG",
+            "linearizable": "linearizable; redis-cli -p $port CONFIG REWRITE; done",
+        },
+    ),
     ConnectHelp(f"{DIR} --tls {PASSWORDS}"),
     ConnectHelp('--topology "$REPOSITORY/deploy/docker/topology.conf"'),
     Remedy(
