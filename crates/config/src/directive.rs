@@ -3,6 +3,37 @@
 use crate::ServerConfig;
 use crate::codec::{InvalidValue, Source};
 
+/// The directives about the behaviour of the data, which `replicate-settings` puts into the log. Those about the memory,
+/// the disk or the links of a node are not among them.
+pub const REPLICATED: [&str; 26] = [
+    "bf-error-rate",
+    "bf-expansion-factor",
+    "bf-initial-size",
+    "bloom-commands",
+    "busy-reply-threshold",
+    "hash-max-listpack-entries",
+    "hash-max-listpack-value",
+    "hll-sparse-max-bytes",
+    "json-commands",
+    "lfu-decay-time",
+    "lfu-log-factor",
+    "list-compress-depth",
+    "list-max-listpack-size",
+    "maxmemory-policy",
+    "maxmemory-samples",
+    "notify-keyspace-events",
+    "proto-max-bulk-len",
+    "set-max-intset-entries",
+    "set-max-listpack-entries",
+    "set-max-listpack-value",
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
+    "stream-node-max-bytes",
+    "stream-node-max-entries",
+    "zset-max-listpack-entries",
+    "zset-max-listpack-value",
+];
+
 /// When a directive can be changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutability {

@@ -20,7 +20,7 @@ mod special;
 mod table;
 pub mod units;
 
-pub use directive::{Directive, Mutability, Support};
+pub use directive::{Directive, Mutability, REPLICATED, Support};
 pub use foreign::consequence_of_ignoring;
 pub use load::{
     CommandLine, IncludeReader, Included, LoadError, Loaded, MAX_INCLUDE_DEPTH, override_includes, rewritten,

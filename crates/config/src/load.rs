@@ -413,7 +413,7 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 12] = [
+const OMITTED: [&str; 13] = [
     "bloom-commands",
     "compatible-info",
     "json-commands",
@@ -424,6 +424,7 @@ const OMITTED: [&str; 12] = [
     "replica-observer",
     "replica-read-timeout",
     "replica-reads",
+    "replicate-settings",
     "replicate-users",
     "reported-redis-version",
 ];

@@ -344,6 +344,9 @@ directives! {
     /// Whether changes of users are replicated and stored with the data. Applies to a primary; its group keeps it after a
     /// failover.
     "replicate-users" [] replicate_users: bool = false, Bool, Runtime, Active;
+    /// Whether `CONFIG SET` on the primary also changes [`crate::REPLICATED`] on the replicas. Applies to a primary; its
+    /// group keeps it after a failover.
+    "replicate-settings" [] replicate_settings: bool = false, Bool, Runtime, Active;
     /// Whether a node with persistence keeps the writes that its new primary lacks in a file, before a full resync removes them.
     "set-aside" [] set_aside: bool = true, Bool, Runtime, Active;
     /// Days after which such a file is deleted; 0 for no limit.

@@ -10,7 +10,7 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey 9.1 does not have.
-const OWN: [&str; 34] = [
+const OWN: [&str; 35] = [
     "bf-error-rate",
     "bf-expansion-factor",
     "bf-initial-size",
@@ -36,6 +36,7 @@ const OWN: [&str; 34] = [
     "repl-throttling-enabled",
     "replica-read-timeout",
     "replica-reads",
+    "replicate-settings",
     "replicate-users",
     "reported-redis-version",
     "set-aside",

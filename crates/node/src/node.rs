@@ -8,6 +8,7 @@ use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
 use crate::epilogue::StepState;
+use crate::group_settings::GroupSettings;
 use crate::host::HostInfo;
 use crate::input::{EventWatch, Identity, Input, Peer, SharedStopwatch, Stopped, Stopwatch};
 use crate::log::Log;
@@ -55,6 +56,7 @@ pub struct Seeds {
 pub struct Node {
     pub(crate) config: ServerConfig,
     pub(crate) config_changes: ConfigChanges,
+    pub(crate) group_settings: GroupSettings,
     pub(crate) identity: Identity,
     pub(crate) started: Now,
     pub(crate) host: HostInfo,
@@ -124,6 +126,7 @@ impl Node {
         };
         let mut node = Node {
             config_changes: ConfigChanges::default(),
+            group_settings: GroupSettings::new(&config),
             identity,
             started: now,
             host: HostInfo::default(),

@@ -57,8 +57,8 @@ pub use own_snapshots::OwnSnapshots;
 pub use partners::Partners;
 pub use peers::{KnownSentinel, Peers};
 pub use persistent::{
-    Contacts, FileRecord, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord, RestoreRecord,
-    Service, VoteRecord,
+    Contacts, FileRecord, GroupSetting, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord,
+    RestoreRecord, Service, VoteRecord,
 };
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use reads::{ReadNotice, ReadNumber, ReadRequest, Reader, put_expired};

@@ -8,6 +8,7 @@ use crate::partners::Partners;
 use crate::peers::Peers;
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
+use std::collections::BTreeMap;
 use tanist_protocol::{CommitPoint, Identity, Promise, Removals, Standing};
 use tanist_recovery::start::{AckFloor, DurableRole};
 use tanist_types::{BootCount, Epoch, GroupId, LogPos, NodeId, ReplId};
@@ -28,6 +29,18 @@ pub struct PersistentState {
     pub files: FileRecord,
     pub contacts: Contacts,
     pub restore: RestoreRecord,
+    /// The directives that it has taken from the log, by name.
+    pub settings: BTreeMap<String, GroupSetting>,
+}
+
+/// A directive of the group, as one node has applied it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct GroupSetting {
+    /// The value in the log.
+    pub value: String,
+    /// The value in the node's configuration that it overrides. A start with another one shows that an operator has edited
+    /// the configuration, which then applies. `None` after the node has saved its settings there.
+    pub overrides: Option<String>,
 }
 
 /// Whom a node has served.

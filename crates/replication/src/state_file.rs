@@ -13,7 +13,7 @@ use crate::election::{
 use crate::lineage::LogEnd;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
-use crate::persistent::{RemovalRecord, VoteRecord};
+use crate::persistent::{GroupSetting, RemovalRecord, VoteRecord};
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
@@ -60,11 +60,10 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         DurableRole::Idle => "idle".into(),
         DurableRole::Replica(primary) => format!("replica {} {}", escape(&primary.host), primary.port),
     };
-    let group = state.group.as_deref().map_or("-".into(), |g| format!("={}", escape(g)));
     let lines = [
         ("node-id", state.node.to_string()),
         ("boot", state.process.boot.0.to_string()),
-        ("group", group),
+        ("group", encode_text(state.group.as_deref())),
         ("promised", format!("{} {promised}", state.vote.promised.epoch)),
         ("accepted", state.vote.accepted.to_string()),
         ("floor", floor),
@@ -170,6 +169,10 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         RemovalRecord::Others(group, removals) => writeln!(text, "removals {group} {removals}"),
         RemovalRecord::Own => writeln!(text, "removed yes"),
     };
+    for (name, GroupSetting { value, overrides }) in &state.settings {
+        let (value, overrides) = (encode_text(Some(value)), encode_text(overrides.as_deref()));
+        let _ = writeln!(text, "setting {} {value} {overrides}", escape(name));
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -206,7 +209,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
     };
     let node = parse(next("node-id")?)?;
     let boot = BootCount(parse(next("boot")?)?);
-    let group = parse_with(next("group")?, parse_group)?;
+    let group = parse_with(next("group")?, parse_text)?;
     let vote = VoteRecord {
         promised: parse_with(next("promised")?, parse_promise)?,
         accepted: Epoch(parse(next("accepted")?)?),
@@ -304,6 +307,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.contacts.removals =
                     RemovalRecord::Others(parse(("removals", group))?, Removals::parse(list));
             }
+            Some(("setting", value)) => {
+                durable.settings.extend([parse_with(("setting", value), parse_setting)?])
+            }
             Some(("removed", "yes")) => durable.contacts.removals = RemovalRecord::Own,
             Some(("flushed-end", value)) => {
                 durable.files.file_end = Some(LogPos(parse(("flushed-end", value))?))
@@ -364,7 +370,18 @@ fn parse_with<T>(
     read(value).ok_or(StateFileError::Field(name))
 }
 
-fn parse_group(value: &str) -> Option<Option<String>> {
+/// Encodes a text that may be empty or missing as one word.
+fn encode_text(text: Option<&str>) -> String {
+    text.map_or("-".into(), |text| format!("={}", escape(text)))
+}
+
+fn parse_setting(line: &str) -> Option<(String, GroupSetting)> {
+    let mut words = line.split(' ');
+    let name = unescape(words.next()?)?;
+    Some((name, GroupSetting { value: parse_text(words.next()?)??, overrides: parse_text(words.next()?)? }))
+}
+
+fn parse_text(value: &str) -> Option<Option<String>> {
     match value {
         "-" => Some(None),
         _ => Some(Some(unescape(value.strip_prefix('=')?)?)),
@@ -494,6 +511,10 @@ mod tests {
         durable.restore.last = Some(Restoration::Began(ReplId::random(&mut rng)));
         durable.files.file_end = Some(LogPos(600));
         durable.process.ports = vec![6380, 6379];
+        for (name, value, overrides) in [("a", "", Some("x y")), ("b", "-", None), ("c", "1", Some(""))] {
+            let setting = GroupSetting { value: value.into(), overrides: overrides.map(Into::into) };
+            durable.settings.insert(name.into(), setting);
+        }
         durable.log.unlogged = durable.files.synced.map(UnloggedChanges::Until);
         durable
     }

@@ -167,10 +167,9 @@ impl Node {
         if ends_quorum && self.repl.commits_by_quorum(&self.log) {
             self.end_quorum_commit(outs);
         }
-        if self.config.replicate_users != self.clients.replicated_users.is_some() {
-            // The end of the step logs it.
-            self.repl.mark_dirty();
-        }
+        // The end of the step logs `replicate-users` and the replicated directives.
+        self.group_settings.note_change();
+        self.repl.mark_dirty();
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);
         self.configure_file(now, outs);
@@ -212,6 +211,7 @@ impl Node {
         let reply = match result {
             Ok(()) => {
                 outs.log(LogLevel::Notice, "CONFIG REWRITE has saved the current settings.");
+                self.note_saved_settings();
                 "+OK\r\n".to_owned()
             }
             Err(why) => {

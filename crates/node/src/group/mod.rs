@@ -1,6 +1,7 @@
 //! This node in its group: what each step of replication means for the other components.
 //!
-//! - `members`: the members of a group with quorum commit; `removals`: those that operators have removed.
+//! - `members`: the members of a group with quorum commit; `removals`: those that operators have removed;
+//!   `settings`: the directives that the log carries.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
 //!   `observers`: serving observers; `readers`: confirming the reads of replicas.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
@@ -20,6 +21,7 @@ mod removals;
 mod replicas;
 mod scripts;
 mod set_aside;
+mod settings;
 mod stall;
 mod sync;
 
@@ -105,6 +107,7 @@ impl Node {
         self.tend_waiting_clients(now, outs);
         self.end_forming();
         self.tend_users(outs);
+        self.tend_settings(now, outs);
         if self.repl.election.has_waiters() {
             let granted = self.repl.election.granted_now();
             self.apply_granted(granted, now, outs);

@@ -1,5 +1,5 @@
 //! What clients need of the next primary besides the data: scripts, and the replies and subscriptions for proxies. Logs and
-//! snapshots contain them as the same notes, and so the removals of the group.
+//! snapshots contain them as the same notes, and so the removals and the settings of the group.
 
 use crate::node::Node;
 use crate::proxied::Replies;
@@ -16,6 +16,7 @@ impl Node {
         }
         self.apply_script_note(note);
         self.apply_removals_note(note);
+        self.group_settings.apply(note);
         self.proxied.records.apply(note, self.log.end());
         self.proxied.subscribers.apply(note, &mut self.clients.pubsub);
     }
@@ -51,6 +52,7 @@ impl Node {
             .chain(proxied)
             .chain(self.proxied.subscribers.notes())
             .chain(self.removals_note())
+            .chain(self.group_settings.note())
             .collect()
     }
 
@@ -59,6 +61,7 @@ impl Node {
     pub(crate) fn load_notes(&mut self, notes: &[Vec<u8>]) {
         self.proxied.subscribers.clear(&mut self.clients.pubsub);
         (self.scripting.scripts.replicated, self.proxied.records) = Default::default();
+        self.group_settings.clear();
         notes.iter().for_each(|note| self.apply_note(note));
     }
 }

@@ -51,6 +51,7 @@ mod quorum;
 mod refusals;
 mod replay;
 mod replica_links;
+mod replicated_settings;
 mod replicated_users;
 mod replication;
 mod restarts;

@@ -7,7 +7,8 @@ use super::{
 use crate::lease::Grants;
 use crate::lineage::Lineage;
 use crate::members::Members;
-use crate::persistent::{LogRecord, Store};
+use crate::persistent::{GroupSetting, LogRecord, Store};
+use std::collections::BTreeMap;
 use tanist_recovery::start::{Listed, Start, Stored, before_loading, standing};
 use tanist_types::{Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
@@ -35,6 +36,7 @@ impl PersistentState {
             files: Default::default(),
             contacts: Default::default(),
             restore: Default::default(),
+            settings: BTreeMap::new(),
         }
     }
 
@@ -158,6 +160,11 @@ impl ElectionState {
                 });
             }
         }
+    }
+
+    /// Records the directives that the node has taken from the log.
+    pub fn note_settings(&mut self, settings: BTreeMap<String, GroupSetting>) {
+        self.store.set(|state| &mut state.settings, settings);
     }
 
     /// Records where the append-only file of a primary ends that is shut down after a flush.

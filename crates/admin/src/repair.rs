@@ -1,0 +1,117 @@
+//! `tanist doctor --fix`: shows the plan of [`tanist_advice::rules::repair`], and applies it.
+//!
+//! Each member saves a setting right after it has got it, so a command that is interrupted can be repeated.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use anyhow::{Context, Result, ensure};
+use tanist_advice::rules::repair::{QUORUM_COMMIT, Repair, Route, Step};
+use tanist_advice::units::counted;
+use tanist_client::{Account, Client, connect, sentinels};
+use tanist_protocol::MAX_MEMBERS;
+
+use crate::join::{REPLY_TIMEOUT, repeat};
+use crate::output::print_result;
+use crate::target::Target;
+
+const QUORUM_COMMIT_PRICE: &str = "With quorum commit, a primary without most nodes serves neither reads nor writes. If most \
+    nodes crash together, the group waits for you, unless they have appendonly yes and appendfsync always.";
+
+/// Returns the plan as text.
+pub fn text(repair: &Repair) -> String {
+    let mut text =
+        String::from(if repair.steps.is_empty() { "There is no safe fix to apply.\n" } else { "Plan\n" });
+    for (number, Step { name, value, route, reason }) in (1..).zip(&repair.steps) {
+        let members = match route {
+            Route::Nodes(nodes) if nodes.len() <= 3 => nodes.join(", "),
+            Route::Sentinels(all) => counted(all.len(), "sentinel"),
+            route => counted(route.nodes().len(), "node"),
+        };
+        let value = tanist_text::words::quote_if_needed(value.as_bytes());
+        _ = writeln!(text, "  {number}. Set {name} {value} on {members}. Now {reason}.");
+    }
+    if repair.steps.iter().any(|step| step.name == QUORUM_COMMIT) {
+        _ = writeln!(text, "\n{QUORUM_COMMIT_PRICE}");
+    }
+    let lists = [
+        ("The nodes also write their running values over these", &repair.also_saved),
+        ("Left to you", &repair.skipped),
+    ];
+    for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
+        _ = writeln!(text, "\n{heading}");
+        items.iter().for_each(|item| _ = writeln!(text, "  - {item}."));
+    }
+    text.trim_end().to_owned()
+}
+
+/// Applies the steps to the group with this name, or to a cluster.
+pub fn apply(repair: &Repair, target: &Target, group: &str) -> Result<()> {
+    for address in repair.steps.iter().flat_map(|step| step.route.nodes()).collect::<BTreeSet<_>>() {
+        let saved = open(&target.node_account, address).and_then(|mut node| save(&mut node));
+        saved.with_context(|| {
+            format!("no setting was changed, because {address} cannot write its configuration file")
+        })?;
+    }
+    for step in &repair.steps {
+        take(step, target, group).with_context(|| {
+            format!("{} is not set on all members; you can repeat the command", step.name)
+        })?;
+        print_result(format_args!("{} is set and saved", step.name))?;
+    }
+    Ok(())
+}
+
+fn take(step: &Step, target: &Target, group: &str) -> Result<()> {
+    match &step.route {
+        Route::Nodes(nodes) => nodes.iter().try_for_each(|address| {
+            let mut node = open(&target.node_account, address)?;
+            set(&mut node, step).and_then(|()| save(&mut node)).context(address.clone())
+        }),
+        Route::Log(shards) => {
+            shards.iter().try_for_each(|nodes| through_log(step, nodes, &target.node_account))
+        }
+        Route::Sentinels(all) => all.iter().try_for_each(|address| {
+            let mut sentinel = connect(address, None)?;
+            sentinels::log_in(&mut sentinel, &target.sentinel_account).context(address.clone())?;
+            sentinel
+                .request(&["SENTINEL", "SET", group, step.name, &step.value])
+                .map(drop)
+                .context(address.clone())
+        }),
+    }
+}
+
+/// Sends a setting to the first node, which must still be the primary, and saves it on each node that has received it.
+fn through_log(step: &Step, nodes: &[String], account: &Account) -> Result<()> {
+    let mut primary = open(account, &nodes[0])?;
+    ensure!(!primary.describe()?.is_replica, "{} is no longer the primary", nodes[0]);
+    set(&mut primary, step).context(nodes[0].clone())?;
+    let expected = nodes.len().min(MAX_MEMBERS);
+    repeat(|| {
+        let members = if step.name == QUORUM_COMMIT { primary.describe()?.members.len() } else { expected };
+        ensure!(members >= expected, "quorum commit counts only {members} of {expected} nodes");
+        Ok(())
+    })?;
+    nodes.iter().try_for_each(|address| {
+        repeat(|| {
+            let mut node = open(account, address)?;
+            ensure!(node.setting(step.name)? == step.value, "{address} has not received it");
+            save(&mut node).context(address.clone())
+        })
+    })
+}
+
+fn open(account: &Account, address: &str) -> Result<Client> {
+    let node = account.connect(address)?;
+    node.set_timeout(Some(REPLY_TIMEOUT))?;
+    Ok(node)
+}
+
+fn set(node: &mut Client, step: &Step) -> Result<()> {
+    Ok(node.request(&["CONFIG", "SET", step.name, &step.value]).map(drop)?)
+}
+
+fn save(node: &mut Client) -> Result<()> {
+    Ok(node.request(&["CONFIG", "REWRITE"]).map(drop)?)
+}

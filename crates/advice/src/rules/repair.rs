@@ -1,0 +1,252 @@
+//! Plans `tanist doctor --fix`: the fixes that need no restart, and neither remove data nor refuse a command of a client.
+//!
+//! The fixes are rehearsed like those of a report, so none causes a new finding.
+
+use std::collections::BTreeSet;
+
+use tanist_config::REPLICATED;
+use tanist_topology::recommended::{OF_GROUP, OF_NODES};
+
+use super::rehearsal::Outcome;
+use super::{Change, Finding, Fix, Found, Rule, Scope, Severity, loss};
+use crate::case::Case;
+use crate::deployment::{Deployment, Node};
+use crate::health::Disagreement;
+use crate::{Capacity, Requirements};
+
+/// The directive that only an explicit request changes, because a group without its majority then serves nothing.
+pub const QUORUM_COMMIT: &str = "quorum-commit";
+
+/// The settings that may be changed besides the recommended and the replicated ones.
+const SAFE: [&str; 6] = [
+    "aof-load-truncated",
+    "cluster-silent-after",
+    "no-appendfsync-on-rewrite",
+    "quorum",
+    "repl-timeout",
+    "silent-after-milliseconds",
+];
+
+/// The rules whose findings are differences between a node and its file, which `CONFIG REWRITE` would end.
+const UNSAVED: [&str; 2] = ["unsaved-settings", "append-only-not-active"];
+
+/// What `tanist doctor --fix` does.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Repair {
+    /// The changes in their order.
+    pub steps: Vec<Step>,
+    /// The other differences between the changed nodes and their files, each as a sentence. The running value is saved.
+    pub also_saved: Vec<String>,
+    /// The changes that would not last, each as a sentence with the reason.
+    pub skipped: Vec<String>,
+}
+
+/// One setting that is changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    #[allow(missing_docs)]
+    pub name: &'static str,
+    #[allow(missing_docs)]
+    pub value: String,
+    #[allow(missing_docs)]
+    pub route: Route,
+    /// The evidence of its finding.
+    pub reason: String,
+}
+
+/// The members that get a setting, by their addresses. The variants are in the order of the steps: replies wait before quorum
+/// commit can refuse them, and failovers become fast only when they lose nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// Each of these nodes, the primaries last.
+    Nodes(Vec<String>),
+    /// The first node of each shard, which is its primary. The others get it through the log.
+    Log(Vec<Vec<String>>),
+    /// Each of these sentinels.
+    Sentinels(Vec<String>),
+}
+
+/// Plans the repair of a running deployment, and with `wants_quorum` the start of quorum commit.
+///
+/// # Errors
+/// What an operator must resolve first.
+pub fn plan(deployment: &Deployment, needs: &Requirements, wants_quorum: bool) -> Result<Repair, String> {
+    let capacity = Capacity::estimate(needs);
+    let case = Case::new(deployment, needs, &capacity);
+    let findings = Vec::from_iter(
+        Rule::all().flat_map(|rule| rule.apply(&case).into_iter().map(move |one| (rule, one))),
+    );
+    require_steady(deployment, &findings)?;
+
+    let (mut repair, mut present) = (Repair::default(), Outcome::before(&case));
+    if let Some(start) = wants_quorum.then(|| quorum_commit(&case)).transpose()?.flatten() {
+        let (next, changes) =
+            present.complete(&start, &case).map_err(|why| format!("quorum commit cannot start. {why}"))?;
+        if let Some(other) = changes.iter().find(|change| change.name != QUORUM_COMMIT && !change.is_safe()) {
+            return Err(format!("quorum commit needs {} {}. Set that first", other.name, other.value));
+        }
+        repair.add(&start, &changes, &present.deployment)?;
+        present = next;
+    }
+    let mut tried = BTreeSet::new();
+    while let Some(finding) =
+        present.findings.iter().find(|one| is_safe(&one.changes) && tried.insert(topic(one)))
+    {
+        let Some((next, changes)) = present.complete(finding, &case).ok().filter(|(_, all)| is_safe(all))
+        else {
+            continue;
+        };
+        match repair.add(finding, &changes, &present.deployment) {
+            Ok(()) => present = next,
+            Err(why) => repair.skipped.push(why),
+        }
+    }
+    repair.steps.sort_by_key(|step| (step.route.rank(), step.name == QUORUM_COMMIT));
+    let changed: BTreeSet<&String> = repair.steps.iter().flat_map(|step| step.route.nodes()).collect();
+    for (_, finding) in findings.iter().filter(|(rule, _)| UNSAVED.contains(&rule.name)) {
+        let nodes = Vec::from_iter(finding.members.iter().filter(|name| changed.contains(name)).cloned());
+        repair
+            .also_saved
+            .extend((!nodes.is_empty()).then(|| format!("{}: {}", nodes.join(", "), finding.evidence)));
+    }
+    Ok(repair)
+}
+
+/// Fails if a member would miss a change, or if a change or a rewrite could do harm.
+fn require_steady(deployment: &Deployment, findings: &[(&Rule, Finding)]) -> Result<(), String> {
+    if let Some(member) = deployment.members().find(|member| !member.is_up()) {
+        return Err(format!(
+            "{} does not reply, and would miss the changes. Start it, or remove it",
+            member.name
+        ));
+    } else if let Some(node) = deployment.nodes.iter().find(|node| node.is_config_hidden) {
+        return Err(format!(
+            "{} refuses CONFIG GET. Log in as a user that may send CONFIG",
+            node.member.name
+        ));
+    } else if let Some(Disagreement { text, .. }) = Disagreement::of(deployment) {
+        return Err(format!("{text}. Try again when the members agree"));
+    }
+    let is_urgent = |(rule, finding): &&(&Rule, Finding)| {
+        let is_critical = finding.severity == Severity::Critical && rule.casts_doubt(finding.severity);
+        finding.guards_data || is_critical && !is_safe(&finding.changes)
+    };
+    match findings.iter().find(is_urgent) {
+        Some((rule, _)) => {
+            Err(format!("resolve the finding {} first, which the doctor explains without --fix", rule.name))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns the finding whose fix starts quorum commit; `None` if all shards have it.
+fn quorum_commit(case: &Case<'_>) -> Result<Option<Finding>, String> {
+    if let Some(member) = case.deployment.members().find(|member| !member.is_tanist()) {
+        return Err(format!(
+            "{} is Redis or Valkey, but quorum commit needs Tanist on all members",
+            member.name
+        ));
+    }
+    let mut found = Found { rule: &loss::RULES[0], running: None, all: Vec::new() };
+    for primary in case.configured().filter(|node| node.is_primary && !node.knows_quorum_commit()) {
+        let fix = match loss::start_of_quorum_commit(case) {
+            Fix::Text(obstacle) => return Err(format!("quorum commit cannot start. {obstacle}")),
+            fix => fix,
+        };
+        found.at(primary, Severity::Note, "a failover can lose acknowledged writes", fix);
+    }
+    Ok(found.all.pop())
+}
+
+fn topic(finding: &Finding) -> (String, Vec<String>) {
+    (finding.evidence.clone(), finding.members.clone())
+}
+
+fn is_safe(changes: &[Change]) -> bool {
+    !changes.is_empty() && changes.iter().all(Change::is_safe)
+}
+
+impl Change {
+    fn is_safe(&self) -> bool {
+        let is_recommended = OF_NODES.iter().any(|it| (it.name, it.value) == (self.name, &self.value));
+        // A replica gets the value of its primary. With another policy, it could evict keys after its promotion.
+        let is_copied = REPLICATED.contains(&self.name) && self.name != "maxmemory-policy";
+        is_recommended || is_copied || SAFE.contains(&self.name)
+    }
+
+    /// Returns the members that get it, or why it would not survive their restart.
+    fn route(&self, deployment: &Deployment, members: &[String]) -> Result<Route, String> {
+        let obstacle = |member: &str, why: &str| {
+            Err(format!("{} {} would not last: {member} {why}", self.name, self.value))
+        };
+        if self.scope == Scope::Sentinels {
+            let cannot_save = |state: &crate::deployment::SentinelState| {
+                state.has_disk_fault() || state.file_problem.is_some()
+            };
+            return match deployment.sentinels.iter().find(|one| one.state.iter().any(cannot_save)) {
+                Some(sentinel) => obstacle(&sentinel.member.name, "cannot write its file"),
+                None => Ok(Route::Sentinels(
+                    deployment.sentinels.iter().map(|one| one.member.name.clone()).collect(),
+                )),
+            };
+        }
+        let mut nodes =
+            Vec::from_iter(self.targets(deployment, members).into_iter().map(|at| &deployment.nodes[at]));
+        for (node, info) in nodes.iter().filter_map(|node| Some((node, node.info()?))) {
+            if info.process.config_file.is_none() {
+                return obstacle(
+                    &node.member.name,
+                    "has no configuration file. Set it where the node is started",
+                );
+            } else if info.options(true).chain(info.options(false)).any(|option| option == self.name) {
+                return obstacle(&node.member.name, "has it on its command line. Change it there");
+            }
+        }
+        let names = |nodes: &[&Node]| nodes.iter().map(|node| node.member.name.clone()).collect();
+        if self.name == QUORUM_COMMIT || OF_GROUP.iter().any(|setting| setting.name == self.name) {
+            nodes.sort_by_key(|node| (node.shard, !node.is_primary));
+            return Ok(Route::Log(nodes.chunk_by(|a, b| a.shard == b.shard).map(names).collect()));
+        }
+        nodes.sort_by_key(|node| node.is_primary);
+        Ok(Route::Nodes(names(&nodes)))
+    }
+}
+
+impl Repair {
+    /// Adds all changes of a fix, or none.
+    fn add(&mut self, finding: &Finding, changes: &[Change], deployment: &Deployment) -> Result<(), String> {
+        let step = |(index, change): (usize, &Change)| {
+            let reason = match index < finding.changes.len() {
+                true => finding.evidence.clone(),
+                false => format!("{} needs it", finding.changes[0].name),
+            };
+            let route = change.route(deployment, &finding.members)?;
+            Ok(Step { name: change.name, value: change.value.clone(), route, reason })
+        };
+        for new in changes.iter().enumerate().map(step).collect::<Result<Vec<Step>, String>>()? {
+            self.steps.retain(|old| (old.name, &old.route) != (new.name, &new.route));
+            self.steps.push(new);
+        }
+        Ok(())
+    }
+}
+
+impl Route {
+    fn rank(&self) -> u8 {
+        match self {
+            Route::Nodes(_) => 0,
+            Route::Log(_) => 1,
+            Route::Sentinels(_) => 2,
+        }
+    }
+
+    /// Returns the nodes that save the setting in their files.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<&String> {
+        match self {
+            Route::Nodes(nodes) => nodes.iter().collect(),
+            Route::Log(shards) => shards.iter().flatten().collect(),
+            Route::Sentinels(_) => Vec::new(),
+        }
+    }
+}

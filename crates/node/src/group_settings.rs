@@ -1,0 +1,142 @@
+//! `replicate-settings`: the directives about the behaviour of the data that a group has changed with `CONFIG SET`.
+//!
+//! The primary logs a note with all of them whenever one differs from the last note. Each node applies the values that are
+//! new to it, and records them in its state file, from which its next start takes them. A directive that no command has
+//! changed stays with the configuration of each node. Design: `2027-01-06-replicated-settings.md` among the decisions.
+
+use std::collections::BTreeMap;
+use tanist_config::{REPLICATED, ServerConfig};
+use tanist_replication::GroupSetting;
+
+/// Begins the argument of the `PING`. A line `name value` follows for each directive.
+const PREFIX: &str = "TANIST-SETTINGS:";
+/// Follows the prefix if the group no longer replicates settings.
+const END: &str = "-";
+
+/// Values by the names of their directives.
+type Values = BTreeMap<String, String>;
+/// The part of the state file.
+pub(crate) type Records = BTreeMap<String, GroupSetting>;
+
+#[derive(Debug)]
+pub(crate) struct GroupSettings {
+    /// The last note of the log; `None` if the log does not replicate settings. It may have names of later versions.
+    logged: Option<Values>,
+    /// The values in this node's configuration, which its next start would read.
+    own: Values,
+    pub(crate) due: Due,
+}
+
+/// What must happen before the node and the log agree.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Due {
+    /// The node takes the values of its state file. Its data files may be older, or a backup.
+    Start,
+    /// The node takes the values of the log.
+    Following,
+    /// The node logs its own changes, as soon as it is the primary of a group.
+    Logging,
+    Nothing,
+}
+
+impl GroupSettings {
+    pub(crate) fn new(config: &ServerConfig) -> GroupSettings {
+        GroupSettings { logged: None, own: values(config).collect(), due: Due::Start }
+    }
+
+    /// Applies the argument of a `PING`, if it is such a note.
+    pub(crate) fn apply(&mut self, note: &[u8]) {
+        let Some(text) = note.strip_prefix(PREFIX.as_bytes()).map(String::from_utf8_lossy) else { return };
+        let pairs = text.lines().filter_map(|line| line.split_once(' '));
+        self.replace((text != END).then(|| pairs.map(|(name, value)| (name.into(), value.into())).collect()));
+    }
+
+    /// Forgets the log, which a snapshot replaces.
+    pub(crate) fn clear(&mut self) {
+        self.replace(None);
+    }
+
+    fn replace(&mut self, logged: Option<Values>) {
+        self.logged = logged;
+        if self.due != Due::Start {
+            self.due = Due::Following;
+        }
+    }
+
+    /// Records that the directives of the node may have changed.
+    pub(crate) fn note_change(&mut self) {
+        if self.due == Due::Nothing {
+            self.due = Due::Logging;
+        }
+    }
+
+    /// Returns the note for a snapshot, if the log replicates settings.
+    pub(crate) fn note(&self) -> Option<Vec<u8>> {
+        self.logged.as_ref().map(|logged| encode(Some(logged)))
+    }
+
+    /// Returns the note that a primary with this configuration must log, if any.
+    pub(crate) fn next_note(&self, config: &ServerConfig) -> Option<Vec<u8>> {
+        let next = config.replicate_settings.then(|| {
+            let mut next = self.logged.clone().unwrap_or_default();
+            for (name, value) in values(config) {
+                if next.contains_key(&name) || self.own.get(&name) != Some(&value) {
+                    next.insert(name, value);
+                }
+            }
+            next
+        });
+        (next != self.logged).then(|| encode(next.as_ref()))
+    }
+
+    /// Gives a starting node the values that it had, except where its configuration has changed.
+    pub(crate) fn start(&self, config: &mut ServerConfig, records: &Records) {
+        config.replicate_settings |= self.logged.is_some() || !records.is_empty();
+        for (name, record) in records {
+            if record.overrides == config.get(name) {
+                set(config, name, &record.value);
+            }
+        }
+    }
+
+    /// Gives a node the values of the log that are new to it. Returns the records that replace `records`.
+    pub(crate) fn follow(&self, config: &mut ServerConfig, records: &Records) -> Records {
+        config.replicate_settings = self.logged.is_some();
+        let follow = |(name, value): (&String, &String)| {
+            let known = records.get(name).filter(|record| record.value == *value).cloned();
+            let record = known.unwrap_or_else(|| {
+                set(config, name, value);
+                GroupSetting { value: value.clone(), overrides: self.own.get(name).cloned() }
+            });
+            (name.clone(), record)
+        };
+        self.logged.iter().flatten().map(follow).collect()
+    }
+
+    /// Records that the configuration file has the present values, so that they apply after the next start.
+    pub(crate) fn note_saved(&mut self, config: &ServerConfig, records: &mut Records) {
+        // An option of the command line still overrides the file.
+        for (name, value) in values(config).filter(|(name, _)| !config.lists.options.contains(&name.as_str()))
+        {
+            records.entry(name.clone()).and_modify(|record| record.overrides = None);
+            self.own.insert(name, value);
+        }
+    }
+}
+
+/// Iterates over the replicated directives and their values.
+pub(crate) fn values(config: &ServerConfig) -> impl Iterator<Item = (String, String)> {
+    REPLICATED.into_iter().filter_map(|name| Some((name.to_owned(), config.get(name)?)))
+}
+
+/// Sets a directive, unless this version does not replicate it or lacks the value. A primary cannot change others.
+fn set(config: &mut ServerConfig, name: &str, value: &str) {
+    if REPLICATED.contains(&name) {
+        _ = config.set(name, &[value]);
+    }
+}
+
+fn encode(values: Option<&Values>) -> Vec<u8> {
+    let lines = |all: &Values| all.iter().map(|(name, value)| format!("{name} {value}\n")).collect();
+    [PREFIX.to_owned(), values.map_or_else(|| END.to_owned(), lines)].concat().into_bytes()
+}

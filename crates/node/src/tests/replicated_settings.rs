@@ -1,0 +1,146 @@
+//! `replicate-settings`: `CONFIG SET` on the primary reaches the replicas, and yields to a later edit of a file.
+
+use super::*;
+use crate::group_settings::GroupSettings;
+
+const POLICY: &str = "maxmemory-policy";
+
+fn group(n: usize) -> Group {
+    let mut c = Group::replicated(n);
+    assert_eq!(c.run(0, "CONFIG SET replicate-settings yes"), "OK");
+    c
+}
+
+fn value(c: &Group, i: usize, name: &str) -> String {
+    c.members[i].world.node.config.get(name).expect("a directive")
+}
+
+/// Restarts a replica whose configuration has this policy.
+fn restart(c: &mut Group, i: usize, boot: u64, policy: &str) {
+    c.stop(i);
+    c.start_with(i, boot, |node| {
+        node.config.set(POLICY, &[policy]).expect("a policy");
+        node.group_settings = GroupSettings::new(&node.config);
+    });
+    c.advance_times(4, 500);
+}
+
+fn promote(c: &mut Group, i: usize) {
+    c.run(i, "REPLICAOF NO ONE");
+    c.advance_times(4, 500);
+    c.follow(1 - i, i);
+    c.advance_times(4, 500);
+}
+
+#[test]
+fn settings_are_not_replicated_by_default() {
+    let mut c = Group::replicated(2);
+    let end = c.end(0);
+    c.run(0, "CONFIG SET notify-keyspace-events Egx");
+    assert_eq!((value(&c, 1, "notify-keyspace-events"), c.end(0)), (String::new(), end));
+}
+
+#[test]
+fn keyspace_events_continue_after_a_promotion_and_settings_of_the_host_stay() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET notify-keyspace-events E$ maxmemory 1gb");
+    promote(&mut c, 1);
+    assert_eq!([value(&c, 1, "maxmemory"), value(&c, 1, "replicate-settings")], ["0", "yes"]);
+    let subscriber = c.members[1].world.connect();
+    c.members[1].world.run(subscriber, "SUBSCRIBE __keyevent@0__:set");
+    c.run(1, "SET session 1");
+    assert!(c.members[1].replies[&subscriber].ends_with(b"session\r\n"));
+}
+
+#[test]
+fn each_replicated_directive_takes_the_value_that_another_node_reports() {
+    for name in tanist_config::REPLICATED {
+        let mut c = group(2);
+        let values = ["yes", "allkeys-lfu", "0.02", "7", "3000000", "Kh"];
+        let is_set = |value: &&str| c.run(0, &format!("CONFIG SET {name} {value}")) == "OK";
+        values.into_iter().find(is_set).expect(name);
+        assert_ne!(Some(value(&c, 0, name)), ServerConfig::default().get(name));
+        assert_eq!(value(&c, 1, name), value(&c, 0, name), "{name}");
+    }
+}
+
+#[test]
+fn full_resync_brings_the_settings_or_turns_them_off() {
+    let mut c = Group::new(4);
+    c.run(0, "CONFIG SET replicate-settings yes maxmemory-policy allkeys-lru");
+    assert_eq!(c.end(0), 0, "a standalone node logs nothing");
+    c.follow(1, 0);
+    c.follow(2, 0);
+    assert_eq!([1, 2].map(|i| value(&c, i, POLICY)), ["allkeys-lru"; 2]);
+    c.follow(2, 3);
+    assert_eq!([value(&c, 2, "replicate-settings"), value(&c, 2, POLICY)], ["no", "allkeys-lru"]);
+}
+
+#[test]
+fn same_command_can_be_sent_to_every_node_around_a_failover() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    assert_eq!(c.run(1, "CONFIG SET maxmemory-policy volatile-lru"), "OK");
+    c.run(0, "CONFIG SET maxmemory-samples 7");
+    assert_eq!([0, 1].map(|i| value(&c, i, POLICY)), ["allkeys-lru", "volatile-lru"]);
+    promote(&mut c, 1);
+    assert_eq!([0, 1].map(|i| value(&c, i, POLICY)), ["volatile-lru"; 2]);
+}
+
+#[test]
+fn restart_keeps_the_value_of_the_group_also_with_an_older_snapshot() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    c.run(1, "SAVE");
+    c.run(0, "CONFIG SET maxmemory-policy volatile-ttl");
+    c.stop(0);
+    restart(&mut c, 1, 2, "noeviction");
+    assert_eq!([value(&c, 1, POLICY), value(&c, 1, "replicate-settings")], ["volatile-ttl", "yes"]);
+}
+
+#[test]
+fn edited_file_wins_on_its_node_and_for_the_group_after_its_promotion() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    for boot in [2, 3] {
+        restart(&mut c, 1, boot, "volatile-lru");
+        c.run(0, &format!("CONFIG SET maxmemory-samples {boot}"));
+        assert_eq!(
+            [value(&c, 1, POLICY), value(&c, 1, "maxmemory-samples")],
+            ["volatile-lru".into(), boot.to_string()]
+        );
+    }
+    promote(&mut c, 1);
+    assert_eq!(value(&c, 0, POLICY), "volatile-lru");
+}
+
+#[test]
+fn saved_file_can_be_edited_back_to_its_first_value() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    c.members[1].world.step(Input::Rewritten { session: None, result: Ok(()) });
+    c.advance_times(4, 500);
+    restart(&mut c, 1, 2, "noeviction");
+    assert_eq!(value(&c, 1, POLICY), "noeviction");
+    c.run(0, "CONFIG SET maxmemory-policy volatile-ttl");
+    assert_eq!(value(&c, 1, POLICY), "volatile-ttl", "a later command wins again");
+}
+
+#[test]
+fn turning_it_off_keeps_the_values_until_the_next_start() {
+    let mut c = group(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    c.run(0, "CONFIG SET replicate-settings no maxmemory-policy volatile-lru");
+    assert_eq!([value(&c, 1, "replicate-settings"), value(&c, 1, POLICY)], ["no", "allkeys-lru"]);
+    restart(&mut c, 1, 2, "noeviction");
+    assert_eq!(value(&c, 1, POLICY), "noeviction");
+}
+
+#[test]
+fn note_changes_no_directive_of_the_host() {
+    let mut config = ServerConfig::default();
+    let mut settings = GroupSettings::new(&config);
+    settings.apply(b"TANIST-SETTINGS:dir /etc\nlater-version 1\nmaxmemory-policy \xff\n");
+    settings.follow(&mut config, &Default::default());
+    assert_eq!(config, ServerConfig { replicate_settings: true, ..ServerConfig::default() });
+}

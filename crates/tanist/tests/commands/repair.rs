@@ -1,0 +1,93 @@
+//! `tanist doctor --fix`, and the settings that belong to a group.
+
+use std::io::Write as _;
+use std::process::{Output, Stdio};
+
+use crate::support::{GroupDir, call, fails, succeeds, text};
+
+/// The options of `tanist up` for the settings that a group from Valkey has.
+const MIGRATED: [&str; 5] = [
+    "--directive=replicate-users no",
+    "--directive=replicate-settings no",
+    "--directive=quorum-commit-wait 0",
+    "--directive=compatible-info no",
+    "--down-after=5s",
+];
+
+fn setting(port: u16, name: &str) -> String {
+    crate::support::connect(port).setting(name).unwrap()
+}
+
+fn answer(dir: &GroupDir, args: &[&str], reply: &str) -> Output {
+    let mut doctor = dir.command(args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    doctor.stdin.take().unwrap().write_all(reply.as_bytes()).unwrap();
+    doctor.wait_with_output().unwrap()
+}
+
+fn restart(dir: &GroupDir) {
+    dir.down();
+    succeeds(dir.run(&["up", "--detach"]), "ready");
+}
+
+#[test]
+fn one_command_gives_a_migrated_group_the_settings_of_a_new_one_for_good() {
+    let dir = GroupDir::started("migrated", &MIGRATED);
+    let fix = ["doctor", "--fix", "--quorum-commit"];
+    fails(answer(&dir, &fix, "n\n"), "Nothing was changed.");
+    assert_eq!(setting(dir.port, "quorum-commit"), "no");
+
+    let output = text(&answer(&dir, &fix, "y\n"));
+    let order = ["quorum-commit-wait", "quorum-commit", "silent-after-milliseconds"];
+    let places = order.map(|name| output.find(&format!("{name} is set and saved")).expect(&output));
+    assert!(places.is_sorted(), "{output}");
+
+    restart(&dir);
+    for port in dir.port..dir.port + 3 {
+        let names = ["quorum-commit", "replicate-users", "replicate-settings", "quorum-commit-wait"];
+        assert_eq!(names.map(|name| setting(port, name)), ["yes", "yes", "yes", "2000"]);
+    }
+    for port in dir.sentinel_port..dir.sentinel_port + 3 {
+        assert!(call(port, "SENTINEL MASTERS").contains("silent-after-milliseconds 300"));
+    }
+    assert!(text(&dir.run(&fix)).contains("There is no safe fix to apply."));
+}
+
+#[test]
+fn cluster_is_repaired_too_but_gets_quorum_commit_only_on_request() {
+    let dir = GroupDir::new("shards");
+    let node = |port| format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4);
+    let topology = dir.parent.join("topology");
+    std::fs::write(&topology, format!("shards 2\n{}", String::from_iter((dir.port..dir.port + 4).map(node)))).unwrap();
+    succeeds(dir.run(&[&["up", "--detach", "--topology", topology.to_str().unwrap()], &MIGRATED[..]].concat()), "ready");
+    let settings = |name| Vec::from_iter((dir.port..dir.port + 4).map(|port| setting(port, name)));
+    let output = text(&dir.run(&["doctor", "--fix", "--yes"]));
+    assert_eq!(settings("cluster-silent-after"), ["300"; 4], "{output}");
+    assert_eq!([settings("replicate-settings"), settings("quorum-commit")], [["yes"; 4], ["no"; 4]]);
+    let output = text(&dir.run(&["doctor", "--fix", "--yes", "--quorum-commit"]));
+    assert_eq!(settings("quorum-commit"), ["yes"; 4], "{output}");
+}
+
+#[test]
+fn nothing_is_changed_while_a_member_is_down() {
+    let dir = GroupDir::started("down", &MIGRATED);
+    call(dir.sentinel_port + 2, "SHUTDOWN");
+    fails(dir.run(&["doctor", "--fix", "--yes"]), "would miss the changes");
+    assert_eq!(setting(dir.port, "replicate-settings"), "no");
+}
+
+#[test]
+fn keyspace_events_of_a_new_group_survive_a_switchover_and_a_restart() {
+    let dir = GroupDir::started("events", &[]);
+    assert_eq!(call(dir.port, "CONFIG SET notify-keyspace-events Egx"), "OK");
+    succeeds(dir.run(&["failover"]), "");
+    let events =
+        || Vec::from_iter((dir.port..dir.port + 3).map(|port| setting(port, "notify-keyspace-events")));
+    assert_eq!(events(), ["gxE"; 3]);
+    assert!(!text(&dir.run(&["doctor"])).contains("notify-keyspace-events"));
+    restart(&dir);
+    assert_eq!(events(), ["gxE"; 3]);
+
+    dir.down();
+    succeeds(dir.run(&["up", "--detach", "--directive=notify-keyspace-events KA"]), "ready");
+    assert_eq!(events(), ["AK"; 3], "an edit of the files wins");
+}
