@@ -791,7 +791,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__doctor)
-            opts="-u -h --json --fail-on --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --reads --help"
+            opts="-y -u -h --json --fix --quorum-commit --yes --fail-on --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --reads --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -931,7 +931,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__drill)
-            opts="-u -h --runs --json --accept-loss --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --proxy --url --node --sentinel --cluster --dir --name --tls --cacert --cert --key --any-host --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --user --sentinel-user --help crash hang reboot planned cut-off outage full-disk"
+            opts="-u -h --runs --json --accept-loss --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --proxy --url --node --sentinel --cluster --dir --name --tls --cacert --cert --key --any-host --down-after --shards --nodes --sentinels --port --quorum-commit --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --user --sentinel-user --help crash hang reboot planned cut-off outage full-disk"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1061,7 +1061,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__durability)
-            opts="-h --fault --writers --rate --coordinated --json --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help"
+            opts="-h --fault --writers --rate --coordinated --json --down-after --shards --nodes --sentinels --port --quorum-commit --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

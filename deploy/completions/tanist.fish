@@ -303,6 +303,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d '
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxy -d 'Let as many clients again write through tanist proxy, and report their errors and duplicates'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -326,6 +327,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l server-bin 
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinel-bin -d 'Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Print the result as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -384,6 +386,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-memory -d 
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-cores -d 'Processor cores of a host [default: 8]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l reads -d 'Where clients read: primary or replicas [default: primary]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l json -d 'Print the report as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fix -d 'Apply the safe fixes, and save them in the files of the members'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l quorum-commit -d 'With --fix: also turn on quorum commit, so that a failover loses no acknowledged write'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -394,6 +394,7 @@ _arguments "${_arguments_options[@]}" : \
 '(-u --node --sentinel --cluster)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
+'(--server-bin --sentinel-bin)--quorum-commit[Acknowledge a write when a majority of the nodes has it, with the settings of \`tanist up --quorum-commit\`]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -429,6 +430,7 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 '--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
 '--json[Print the result as JSON]' \
+'(--server-bin --sentinel-bin)--quorum-commit[Acknowledge a write when a majority of the nodes has it, with the settings of \`tanist up --quorum-commit\`]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -495,6 +497,10 @@ _arguments "${_arguments_options[@]}" : \
 '--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
 '--reads=[Where clients read\: primary or replicas \[default\: primary\]]:NODES:_default' \
 '--json[Print the report as JSON]' \
+'(--json)--fix[Apply the safe fixes, and save them in the files of the members]' \
+'--quorum-commit[With --fix\: also turn on quorum commit, so that a failover loses no acknowledged write]' \
+'-y[With --fix\: do not ask]' \
+'--yes[With --fix\: do not ask]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \

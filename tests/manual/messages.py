@@ -63,8 +63,8 @@ class ConnectHelp:
         sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('PASSWORD', 'secret'))}")
         sandbox.run(f"{password}prints value {lines['primary']} GET key; {password}prints master {lines['primary']} ROLE")
         sandbox.run(f"{password}prints 6379 {lines['sentinels']}")
-        # Without --dir, the drill has a temporary group, so it is the same for all options.
-        if "--dir" in lines["test failover"] or not self.options:
+        # A drill without options has a temporary group, and is the same for all groups.
+        if "--" in lines["test failover"] or not self.options:
             sandbox.run(f"{lines['test failover']} --rate 100")
         sandbox.run(f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}")
 
@@ -155,7 +155,7 @@ CASES = [
     ),
     ConnectHelp(""),
     ConnectHelp(f"{DIR} --name other --quorum-commit {PASSWORDS}"),
-    ConnectHelp("--tls"),
+    ConnectHelp("--tls --quorum-commit"),
     ClusterHelp(f"{DIR} --tls --quorum-commit --directive 'requirepass secret'"),
     Remedy(
         "tanist up --detach --shards 2; redis-cli CLUSTER DELSLOTS 5; redis-cli -p 6382 CLUSTER REPLICATE NO ONE",

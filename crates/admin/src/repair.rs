@@ -24,12 +24,12 @@ pub fn text(repair: &Repair) -> String {
         String::from(if repair.steps.is_empty() { "There is no safe fix to apply.\n" } else { "Plan\n" });
     for (number, Step { name, value, route, reason }) in (1..).zip(&repair.steps) {
         let members = match route {
-            Route::Nodes(nodes) if nodes.len() <= 3 => nodes.join(", "),
+            Route::Nodes(nodes) if nodes.len() <= 2 => nodes.join(" and "),
             Route::Sentinels(all) => counted(all.len(), "sentinel"),
             route => counted(route.nodes().len(), "node"),
         };
         let value = tanist_text::words::quote_if_needed(value.as_bytes());
-        _ = writeln!(text, "  {number}. Set {name} {value} on {members}. Now {reason}.");
+        _ = writeln!(text, "  {number}. Set {name} {value} on {members}\n     why: {reason}.");
     }
     if repair.steps.iter().any(|step| step.name == QUORUM_COMMIT) {
         _ = writeln!(text, "\n{QUORUM_COMMIT_PRICE}");
@@ -47,17 +47,27 @@ pub fn text(repair: &Repair) -> String {
 
 /// Applies the steps to the group with this name, or to a cluster.
 pub fn apply(repair: &Repair, target: &Target, group: &str) -> Result<()> {
-    for address in repair.steps.iter().flat_map(|step| step.route.nodes()).collect::<BTreeSet<_>>() {
-        let saved = open(&target.node_account, address).and_then(|mut node| save(&mut node));
-        saved.with_context(|| {
-            format!("no setting was changed, because {address} cannot write its configuration file")
-        })?;
-    }
+    require_writable_files(repair, target).context("no setting was changed")?;
     for step in &repair.steps {
         take(step, target, group).with_context(|| {
             format!("{} is not set on all members; you can repeat the command", step.name)
         })?;
         print_result(format_args!("{} is set and saved", step.name))?;
+    }
+    Ok(())
+}
+
+fn require_writable_files(repair: &Repair, target: &Target) -> Result<()> {
+    let cannot = |address| format!("{address} cannot write its configuration file");
+    for address in repair.steps.iter().flat_map(|step| step.route.nodes()).collect::<BTreeSet<_>>() {
+        save(&mut open(&target.node_account, address)?).with_context(|| cannot(address))?;
+    }
+    if let Some(Step { route: Route::Sentinels(all), .. }) = repair.steps.last() {
+        for address in all {
+            open_sentinel(target, address)?
+                .request(&["SENTINEL", "FLUSHCONFIG"])
+                .with_context(|| cannot(address))?;
+        }
     }
     Ok(())
 }
@@ -72,8 +82,7 @@ fn take(step: &Step, target: &Target, group: &str) -> Result<()> {
             shards.iter().try_for_each(|nodes| through_log(step, nodes, &target.node_account))
         }
         Route::Sentinels(all) => all.iter().try_for_each(|address| {
-            let mut sentinel = connect(address, None)?;
-            sentinels::log_in(&mut sentinel, &target.sentinel_account).context(address.clone())?;
+            let mut sentinel = open_sentinel(target, address)?;
             sentinel
                 .request(&["SENTINEL", "SET", group, step.name, &step.value])
                 .map(drop)
@@ -106,6 +115,13 @@ fn open(account: &Account, address: &str) -> Result<Client> {
     let node = account.connect(address)?;
     node.set_timeout(Some(REPLY_TIMEOUT))?;
     Ok(node)
+}
+
+fn open_sentinel(target: &Target, address: &str) -> Result<Client> {
+    let mut sentinel = connect(address, None)?;
+    sentinels::log_in(&mut sentinel, &target.sentinel_account)
+        .with_context(|| format!("cannot log in to {address}"))?;
+    Ok(sentinel)
 }
 
 fn set(node: &mut Client, step: &Step) -> Result<()> {

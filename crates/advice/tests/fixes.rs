@@ -8,7 +8,7 @@ use tanist_advice::rules::{Finding, Severity};
 use tanist_advice::units::Bytes;
 use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
 use tanist_observation::{Database, Info};
-use tanist_topology::Topology;
+use tanist_topology::{Topology, recommended};
 use tanist_types::Rng;
 
 const LAYOUTS: [&str; 5] = [
@@ -65,7 +65,8 @@ fn running(layout: &str, used: u64) -> Deployment {
         let (is_replica, system_memory) = (!node.is_primary, Some(total));
         let mut info = Info { used_memory: used, system_memory, databases, is_replica, ..Info::default() };
         info.process.config_file = Some("node.conf".into());
-        node.state = Some(NodeState { info, ..NodeState::default() });
+        node.state =
+            Some(NodeState { info, recommendable: recommended::OF_NODES.into(), ..NodeState::default() });
     }
     deployment
 }

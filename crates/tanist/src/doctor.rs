@@ -1,12 +1,13 @@
 //! `tanist doctor`: applies the rules to a running group or cluster.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use tanist_admin::observe::{Depth, explained};
-use tanist_admin::output::{paragraph_width, print_report};
-use tanist_admin::target::{Fallback, TargetOptions};
+use tanist_admin::output::{confirm, paragraph_width, print_report, print_result};
+use tanist_admin::repair;
+use tanist_admin::target::{Fallback, Target, TargetOptions};
 use tanist_advice::deployment::{Member, Program};
-use tanist_advice::rules::Severity;
+use tanist_advice::rules::{self, Severity};
 use tanist_advice::units::counted;
 use tanist_advice::{Capacity, Deployment, Report, examine, text};
 use tanist_observation::Cause;
@@ -19,11 +20,23 @@ use crate::requirements::RequirementOptions;
 /// Examines members of Tanist, Redis or Valkey with commands that only read. It shows what each fault would lose today,
 /// whether each replica would work as the primary, and each finding with its evidence and its fix. Only the requirements
 /// that you give are checked. The exit status is 1 if a finding is as severe as --fail-on.
+///
+/// With --fix, it first applies the fixes that need no restart and cannot remove data, such as the settings that a group from
+/// Redis, Valkey or an earlier release lacks. It shows them and asks before it changes anything.
 #[derive(Args, Debug)]
 pub(crate) struct Doctor {
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
+    /// Apply the safe fixes, and save them in the files of the members
+    #[arg(long, conflicts_with = "json")]
+    fix: bool,
+    /// With --fix: also turn on quorum commit, so that a failover loses no acknowledged write
+    #[arg(long, requires = "fix")]
+    quorum_commit: bool,
+    /// With --fix: do not ask
+    #[arg(long, short, requires = "fix")]
+    yes: bool,
     /// The lowest severity that makes the exit status 1
     #[arg(long, value_name = "SEVERITY", default_value = "warning", ignore_case = true)]
     fail_on: Threshold,
@@ -61,16 +74,22 @@ fn require_login(deployment: &Deployment) -> Result<()> {
     Ok(())
 }
 
+fn observe(target: &Target) -> Result<Deployment> {
+    let mut deployment = target.observe(Depth::Everything)?;
+    require_login(&deployment)?;
+    check_as_server(&mut deployment);
+    ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
+    Ok(deployment)
+}
+
 impl Doctor {
     /// Prints the report. Returns whether all findings are below the threshold.
     pub(crate) fn execute(&self) -> Result<bool> {
-        let target = self.target.find(Fallback::First, &Local)?;
-
-        let (mut deployment, needs) = (target.observe(Depth::Everything)?, &self.requirements.0);
-        require_login(&deployment)?;
-
-        check_as_server(&mut deployment);
-        ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
+        let (target, needs) = (self.target.find(Fallback::First, &Local)?, &self.requirements.0);
+        if self.fix && !self.repair(&target)? {
+            return Ok(false);
+        }
+        let deployment = observe(&target)?;
         let report = examine(&deployment, needs, &Capacity::estimate(needs));
         let width = paragraph_width();
         print_report(
@@ -84,6 +103,32 @@ impl Doctor {
             Threshold::Critical => Severity::Critical,
         };
         Ok(report.severity() < Some(threshold))
+    }
+
+    /// Shows the safe fixes, and applies them. Returns `false` if the operator declines.
+    fn repair(&self, target: &Target) -> Result<bool> {
+        let plan = || {
+            let deployment = observe(target)?;
+            let planned = rules::repair::plan(&deployment, &self.requirements.0, self.quorum_commit);
+            anyhow::Ok((planned.map_err(|why| anyhow!(why).context("nothing was changed"))?, deployment.name))
+        };
+        let (planned, group) = plan()?;
+        print_result(format_args!("{}\n", repair::text(&planned)))?;
+        if planned.steps.is_empty() {
+            return Ok(true);
+        } else if !self.yes {
+            if !confirm("Apply this plan?") {
+                print_result("Nothing was changed.")?;
+                return Ok(false);
+            }
+            ensure!(
+                plan()?.0 == planned,
+                "nothing was changed, because the members have changed since the plan. Repeat the command"
+            );
+        }
+        repair::apply(&planned, target, &group)?;
+        print_result("")?;
+        Ok(true)
     }
 }
 

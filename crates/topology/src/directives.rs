@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tanist_text::words::{UnbalancedQuotes, split};
 
 use super::Kind;
+use super::recommended::SILENT_AFTER_MS;
 
 /// Settings of a group on its sentinels. Their lines need not contain `sentinel` and the name of the group.
 pub const GROUP_SETTINGS: [&str; 12] = [
@@ -21,9 +22,6 @@ pub const GROUP_SETTINGS: [&str; 12] = [
     "silent-after-milliseconds",
     "stale-view-timeout",
 ];
-
-/// `silent-after-milliseconds` of a new group.
-const SILENT_AFTER_MS: u64 = 300;
 
 /// Lines of the members' configuration files, `name value`. Later ones override earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,6 +10,7 @@ mod configuration;
 pub mod directives;
 mod file;
 pub mod hosts;
+pub mod recommended;
 
 use std::fmt;
 

@@ -15,6 +15,7 @@ use tanist_observation::Info;
 use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::{Address, NodeStatus, Request};
 use tanist_topology::hosts::is_loopback;
+use tanist_topology::recommended::{self, Setting};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::{self, Login, Logins};
@@ -26,7 +27,7 @@ use crate::output::print_result;
 use crate::{host, local_node};
 
 /// Time limit of a reply; some wait for the disk.
-pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The first copy of the data may make no progress for this long.
 pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -63,8 +64,9 @@ pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
 
 /// Sets `compatible-info` on a new member, unless the operator has chosen a value or its release lacks the directive.
 pub(super) fn make_info_compatible(node: &mut Client) -> Result<()> {
-    if node.setting("compatible-info")? == "auto" {
-        node.request(&["CONFIG", "SET", "compatible-info", "yes"])?;
+    let Setting { name, value } = recommended::COMPATIBLE_INFO;
+    if node.setting(name)? == "auto" {
+        node.request(&["CONFIG", "SET", name, value])?;
     }
     Ok(())
 }
@@ -194,11 +196,15 @@ impl LocalNode {
         // The password comes first, so that the node is never open to other hosts without one.
         self.protect(settings)?;
         let node = &mut self.client;
-        let had_users =
-            plan.follows() && self.state.follows().is_none() && setting(node, "replicate-users")? == "yes";
-        if had_users {
+        let mut suspended = Vec::new();
+        for own in
+            recommended::OF_GROUP.into_iter().filter(|_| plan.follows() && self.state.follows().is_none())
+        {
             // The resync brings the value of the group. Copied users must be the node's own to outlast it.
-            node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
+            if node.setting(own.name)? == own.value {
+                node.request(&["CONFIG", "SET", own.name, "no"])?;
+                suspended.push(own);
+            }
         }
         settings.apply(node)?;
         if self.state.is_open && settings.has_user("default") {
@@ -229,9 +235,9 @@ impl LocalNode {
         {
             node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
         }
-        if had_users && !plan.is_primary_up {
+        if !plan.is_primary_up {
             // The resync may never come, and this node may then begin the group.
-            node.request(&["CONFIG", "SET", "replicate-users", "yes"])?;
+            node.configure(config(plan).recommend(&suspended))?;
         }
         // This comes after the role, or former replicas could copy an empty primary at this address.
         self.open_and_save()

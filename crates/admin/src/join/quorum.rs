@@ -129,13 +129,17 @@ fn save(address: &Endpoint, account: &Account) -> Result<()> {
     Ok(node.request(&["CONFIG", "REWRITE"]).map(drop)?)
 }
 
+fn retry<T>(step: impl FnMut() -> Result<T>) -> Result<T> {
+    repeat(step).context("quorum commit is not complete; you can repeat the command")
+}
+
 /// Repeats a step until it succeeds, for up to [`SYNC_TIMEOUT`].
-fn retry<T>(mut step: impl FnMut() -> Result<T>) -> Result<T> {
+pub(crate) fn repeat<T>(mut step: impl FnMut() -> Result<T>) -> Result<T> {
     let start = Instant::now();
     loop {
         match step() {
             Err(_) if start.elapsed() < SYNC_TIMEOUT => sleep(RETRY),
-            result => return result.context("quorum commit is not complete; you can repeat the command"),
+            result => return result,
         }
     }
 }

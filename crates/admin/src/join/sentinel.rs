@@ -5,7 +5,7 @@ use tanist_advice::changes::arrival::{Hosts, Origin, Plan};
 use tanist_client::{Client, Value, items, sentinels};
 use tanist_observation::{Fields, Monitored};
 use tanist_protocol::ANONYMOUS_USER;
-use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority, recommended};
 
 use super::login::{Login, Logins};
 use super::members::{self, Members, OtherSentinel};
@@ -27,12 +27,6 @@ const COPIED: [&str; 7] = [
     "fast-crash-detection",
     "pick-policy",
     "stale-view-timeout",
-];
-/// The timeouts of the example in the packages, for a new group on a sentinel that no longer has it.
-const PACKAGED: [(&str, &str); 3] = [
-    ("down-after-milliseconds", "5000"),
-    ("silent-after-milliseconds", "300"),
-    ("failover-timeout", "60000"),
 ];
 /// What clients need to find the primary and to follow its changes. `PUBLISH` and the votes can move the primary.
 const DISCOVERY: &str = "on nopass &* +ping +info +role +command +client|setname +client|setinfo +client|getname +client|id \
@@ -266,7 +260,7 @@ impl Started {
             self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
             let mut settings = std::mem::take(&mut self.example);
             if settings.is_empty() && plan.origin != Origin::Existing {
-                settings.extend(PACKAGED.map(|(name, value)| (name.to_owned(), value.to_owned())));
+                settings.extend(recommended::TIMEOUTS.map(|(name, ms)| (name.to_owned(), ms.to_string())));
             }
             settings
                 .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
@@ -398,14 +392,6 @@ impl Started {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn timeouts_of_a_new_group_are_those_of_the_package() {
-        let file = include_str!("../../../../deploy/sentinel.conf");
-        for (name, value) in PACKAGED {
-            assert!(file.contains(&format!("\nsentinel {name} mymaster {value}\n")), "{name}");
-        }
-    }
 
     #[test]
     fn quorum_of_a_majority_grows_with_the_group() {

@@ -5,7 +5,7 @@ use tanist_client::{Client, Value, fields, items, text};
 use tanist_config::{Directive, Module, Mutability, ServerConfig};
 use tanist_observation::{Fields, Info};
 use tanist_protocol::NodeRole;
-use tanist_topology::Endpoint;
+use tanist_topology::{Endpoint, recommended};
 
 use super::warn;
 use crate::output::print_result;
@@ -65,10 +65,10 @@ pub(super) struct Settings {
 pub(super) fn is_shared(directive: &Directive) -> bool {
     let name = directive.name;
     let is_own = OWN.iter().any(|own| name.starts_with(own)) || name.ends_with("-cpulist");
-    // Quorum commit and `replicate-users` arrive through the replication log, and `quorum::prepare` decides whether the
-    // group is forming.
+    // The settings of the group arrive through the replication log, and `quorum::prepare` decides whether it is forming.
     directive.state.has_effect()
-        && !["quorum-commit", "quorum-commit-forming", "replicate-users"].contains(&name)
+        && !["quorum-commit", "quorum-commit-forming"].contains(&name)
+        && recommended::OF_GROUP.iter().all(|setting| setting.name != name)
         && (!is_own || name.starts_with("tls-auth-clients"))
 }
 

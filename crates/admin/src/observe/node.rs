@@ -10,6 +10,7 @@ use tanist_client::{Client, Value, fields, info_fields, items, text};
 use tanist_config::{Directive, ServerConfig};
 use tanist_observation::{ClusterInfo, ClusterState, Info, Map, MoveJob};
 use tanist_protocol::NodeStatus;
+use tanist_topology::recommended::{self, Setting};
 use tanist_types::HashSlot;
 
 use super::{Depth, Hellos, member};
@@ -177,6 +178,8 @@ impl NodeVisit {
         // Other servers have further directives, which no rule reads.
         reported.iter().flatten().for_each(|(name, value)| _ = set_as_shown(&mut config, name, value));
         self.node.config = Arc::new(config);
+        let is_reported = |setting: &Setting| reported.iter().any(|all| all.contains_key(setting.name));
+        self.state.recommendable = recommended::OF_NODES.into_iter().filter(is_reported).collect();
     }
 
     fn read_clock(&mut self) {

@@ -23,12 +23,13 @@ const SHARED: [&str; 12] = [
 ];
 
 /// Those that not all servers have.
-const SHARED_BY_ONE_SERVER: [&str; 6] = [
+const SHARED_BY_ONE_SERVER: [&str; 7] = [
     "replica-reads",
     "repl-redis-version",
     "stream-idmp-duration",
     "stream-idmp-maxsize",
     "quorum-commit-witnesses",
+    "replicate-settings",
     "replicate-users",
 ];
 
@@ -72,8 +73,8 @@ impl Node {
         let differs = |name: &&str| match *name {
             "save" => self.save_points() != model.save_points(),
             "appendfsync" if !model.config.appendonly => false,
-            // A replica gets this one through the log, so its file need not have it.
-            "replicate-users" if self.info().is_none() => false,
+            // A replica gets these through the log, so its file need not have them.
+            "replicate-settings" | "replicate-users" if self.info().is_none() => false,
             name => self.setting(name) != model.setting(name),
         };
         SHARED

@@ -140,7 +140,7 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 22] = [
+        const OWN: [&str; 23] = [
             "compatible-info",
             "lua-memory-limit",
             "metrics-port",
@@ -153,6 +153,7 @@ impl MemberFile {
             "quorum-commit",
             "replica-reads",
             "replica-read-timeout",
+            "replicate-settings",
             "replicate-users",
             "set-aside",
             "set-aside-max-days",

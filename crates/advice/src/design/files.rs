@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use tanist_text::words::quote_if_needed;
-use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority};
+use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority, recommended};
 
 use super::choices::BUSY_TIMEOUT;
 use super::{BACKUP_DAYS, Design, Persistence, Replication};
@@ -280,15 +280,12 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
         }
     }
     if kind == Kind::Node {
-        config.set("compatible-info", "yes");
-    }
-    if kind == Kind::Node && topology.quorum_commit && topology.shards == 0 {
-        config.set("quorum-commit-wait", "2000");
+        config.recommend(&recommended::OF_NODES);
     }
     match kind {
         Kind::Node if topology.shards > 0 => config.cluster_mode(&at.host, false),
         Kind::Node if index > 0 => config.announce(&at.host, None).follow(first),
-        Kind::Node => config.announce(&at.host, None).set("replicate-users", "yes"),
+        Kind::Node => config.announce(&at.host, None),
         Kind::Sentinel => config
             .resolve_names()
             .announce_names()

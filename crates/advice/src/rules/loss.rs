@@ -108,6 +108,35 @@ fn no_persistence(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+/// Returns the command that turns quorum commit on among members of Tanist, or else what must happen first.
+pub(super) fn start_of_quorum_commit(case: &Case<'_>) -> Fix {
+    let deployment = case.deployment;
+    if deployment.sentinels.is_empty() && !deployment.is_cluster {
+        Fix::text(
+            "Add three sentinels first, without which a group with quorum commit does not recover from a crash. Then turn that on.",
+        )
+    } else if !deployment.nodes.iter().all(Node::is_in_sync) {
+        Fix::text(
+            "Bring all replicas in sync first, so that each of them becomes a member. Then turn on quorum commit.",
+        )
+    } else if case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair)
+        && !case.configured().all(Node::syncs_each_write)
+    {
+        Fix::text(
+            "Give all nodes an append-only file with `appendfsync always` first, without which a group with quorum commit waits for an operator after a power failure. Then turn that on.",
+        )
+    } else if deployment.is_running {
+        Fix::everywhere(
+            "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
+            &[("quorum-commit", "yes")],
+        )
+    } else {
+        Fix::text(
+            "Send the primary `CONFIG SET quorum-commit yes` once the group runs, and only then add that line to the files.",
+        )
+    }
+}
+
 fn isolated_primary(case: &Case<'_>, found: &mut Found) {
     let is_exposed = |node: &&Node| !node.config.quorum_commit && node.min_replicas() == 0;
     let severity = Warning.only_if(case.needs.forbids_loss(Fault::HostCutOff, Loss::Unlimited));
@@ -116,26 +145,7 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
     {
         // Redis and Valkey can neither count for quorum commit nor fail it over.
         let fix = match case.deployment.members().all(|member| member.is_tanist()) {
-            true if case.deployment.sentinels.is_empty() => Fix::text(
-                "Add three sentinels first, without which a group with quorum commit does not recover from a crash. Then turn that on.",
-            ),
-            true if !case.deployment.nodes.iter().all(Node::is_in_sync) => Fix::text(
-                "Bring all replicas in sync first, so that each of them becomes a member. Then turn on quorum commit.",
-            ),
-            true if case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair)
-                && !case.configured().all(Node::syncs_each_write) =>
-            {
-                Fix::text(
-                    "Give all nodes an append-only file with `appendfsync always` first, without which a group with quorum commit waits for an operator after a power failure. Then turn that on.",
-                )
-            }
-            true if case.deployment.is_running => Fix::everywhere(
-                "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
-                &[("quorum-commit", "yes")],
-            ),
-            true => Fix::text(
-                "Send the primary `CONFIG SET quorum-commit yes` once the group runs, and only then add that line to the files.",
-            ),
+            true => start_of_quorum_commit(case),
             false => Fix::everywhere(
                 "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1` and `CONFIG REWRITE`.",
                 &[("min-replicas-to-write", "1"), ("min-replicas-max-lag", "1")],

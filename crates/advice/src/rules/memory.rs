@@ -3,6 +3,8 @@
 use tanist_config::PercentOrBytes;
 use tanist_config::choice::MaxmemoryPolicy;
 
+use tanist_topology::recommended::COMPATIBLE_INFO;
+
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
@@ -57,7 +59,7 @@ pub(super) const RULES: &[Rule] = &[
 fn misleading_info(case: &Case<'_>, found: &mut Found) {
     for (node, _) in case.running().filter(|(_, state)| state.info.lacks_compatible_info) {
         let evidence = "its `INFO` has fields that tools for Redis can misread";
-        found.at(node, Note, evidence, Fix::set("compatible-info", "yes"));
+        found.at(node, Note, evidence, Fix::set(COMPATIBLE_INFO.name, COMPATIBLE_INFO.value));
     }
 }
 

@@ -17,9 +17,9 @@ use crate::deployment::{Deployment, Node};
 const MAX_FIXES: usize = 50;
 
 /// A deployment after some fixes, and its findings.
-struct Outcome {
-    deployment: Deployment,
-    findings: Vec<Finding>,
+pub(super) struct Outcome {
+    pub(super) deployment: Deployment,
+    pub(super) findings: Vec<Finding>,
 }
 
 /// Amends the fixes of a running deployment.
@@ -29,7 +29,7 @@ pub(crate) fn rehearse<'f>(case: &Case<'_>, findings: impl Iterator<Item = &'f m
         findings.filter(|finding| !finding.changes.is_empty()).take(MAX_FIXES).collect::<VecDeque<_>>();
     let mut present = None;
     while let Some(finding) = findings.pop_front() {
-        let present = present.get_or_insert_with(|| Outcome::of(without_files(case.deployment), case));
+        let present = present.get_or_insert_with(|| Outcome::before(case));
         if present.lacks(finding) {
             "The fixes above resolve this too.".clone_into(&mut finding.fix);
         } else if let Some(later) = findings.iter().find(|later| later.replaces_value_of(finding)) {
@@ -47,6 +47,11 @@ pub(crate) fn rehearse<'f>(case: &Case<'_>, findings: impl Iterator<Item = &'f m
 }
 
 impl Outcome {
+    /// Returns the deployment before the first fix.
+    pub(super) fn before(case: &Case<'_>) -> Outcome {
+        Outcome::of(without_files(case.deployment), case)
+    }
+
     fn of(deployment: Deployment, original: &Case<'_>) -> Outcome {
         let case = Case::new(&deployment, original.needs, original.capacity);
         let findings = Rule::all().flat_map(|rule| rule.apply(&case)).collect();
@@ -71,7 +76,11 @@ impl Outcome {
     }
 
     /// Adds to the changes of a fix until they cause no new finding. Returns them with their outcome, or else the conflict.
-    fn complete(&self, finding: &Finding, case: &Case<'_>) -> Result<(Outcome, Vec<Change>), String> {
+    pub(super) fn complete(
+        &self,
+        finding: &Finding,
+        case: &Case<'_>,
+    ) -> Result<(Outcome, Vec<Change>), String> {
         let mut changes = finding.changes.clone();
         // Each round widens a change, or adds one for another directive.
         loop {
@@ -119,18 +128,24 @@ impl Change {
         self.scope == Scope::Members && finding.differing == Some(self.name)
     }
 
+    /// Returns the positions of the nodes that it changes, if its finding names these members.
+    pub(super) fn targets(&self, deployment: &Deployment, members: &[String]) -> Vec<usize> {
+        let is_named = |node: &&Node| members.contains(&node.member.name);
+        let shards: BTreeSet<usize> =
+            deployment.nodes.iter().filter(is_named).map(|node| node.shard).collect();
+        let is_target =
+            |node: &Node| is_named(&node) || self.scope == Scope::Shards && shards.contains(&node.shard);
+        (0..deployment.nodes.len()).filter(|index| is_target(&deployment.nodes[*index])).collect()
+    }
+
     fn apply(&self, deployment: &mut Deployment, members: &[String]) {
         let Change { scope, name, value } = self;
         if *scope == Scope::Sentinels {
             return deployment.sentinels.iter_mut().for_each(|sentinel| sentinel.watch.set(name, value));
         }
-        let is_named = |node: &Node| members.contains(&node.member.name);
-        let shards: BTreeSet<usize> =
-            deployment.nodes.iter().filter(|node| is_named(node)).map(|node| node.shard).collect();
         let voters = deployment.nodes.len().min(MAX_MEMBERS);
-        let is_target =
-            |node: &&mut Node| is_named(node) || *scope == Scope::Shards && shards.contains(&node.shard);
-        for node in deployment.nodes.iter_mut().filter(is_target) {
+        for index in self.targets(deployment, members) {
+            let node = &mut deployment.nodes[index];
             // A node would refuse an invalid value too.
             _ = Arc::make_mut(&mut node.config).set(name, &Vec::from_iter(value.split(' ')));
             if let ("quorum-commit", Some(state)) = (*name, &mut node.state) {

@@ -180,15 +180,9 @@ impl Change {
             Err(format!("{} {} would not last: {member} {why}", self.name, self.value))
         };
         if self.scope == Scope::Sentinels {
-            let cannot_save = |state: &crate::deployment::SentinelState| {
-                state.has_disk_fault() || state.file_problem.is_some()
-            };
-            return match deployment.sentinels.iter().find(|one| one.state.iter().any(cannot_save)) {
-                Some(sentinel) => obstacle(&sentinel.member.name, "cannot write its file"),
-                None => Ok(Route::Sentinels(
-                    deployment.sentinels.iter().map(|one| one.member.name.clone()).collect(),
-                )),
-            };
+            return Ok(Route::Sentinels(
+                deployment.sentinels.iter().map(|one| one.member.name.clone()).collect(),
+            ));
         }
         let mut nodes =
             Vec::from_iter(self.targets(deployment, members).into_iter().map(|at| &deployment.nodes[at]));

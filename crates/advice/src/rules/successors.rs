@@ -53,7 +53,7 @@ pub(super) const RULES: &[Rule] = &[
         "operate/security.md#replicated-users",
     ]).spoiling_replicas(),
     Rule::new("settings-differ", settings_differ, [
-        "Directives are not replicated, so a failover changes limits, persistence or events.",
+        "A failover changes limits, persistence or events, because the new primary has other directives.",
         "Give all nodes the same directives.",
         "operate/maintenance.md#check-the-health-of-a-group",
     ]).spoiling_replicas(),

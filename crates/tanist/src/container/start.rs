@@ -12,7 +12,7 @@ use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_text::lossless;
-use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
+use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority, recommended};
 
 use super::cluster::{self, Keeper};
 use super::passwords::{self, Follower};
@@ -73,7 +73,7 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
     }
     // Only ports that are published can be reached from outside.
     defaults.set("protected-mode", "no");
-    defaults.set("compatible-info", "yes");
+    defaults.recommend(&[recommended::COMPATIBLE_INFO]);
     if let Some(millis) = &group.quorum_commit_wait {
         defaults.set("quorum-commit-wait", millis);
     }
@@ -114,8 +114,8 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
         let has_waited = is_first && state.as_ref().is_some_and(|state| state.facts().is_unused());
         if !is_replica && !group.topology.nodes.is_empty() && (has_waited || !file.exists()) {
-            // A new group. The replicas and the data files keep this setting for later starts.
-            defaults.set("replicate-users", "yes");
+            // A new group. The replicas and the data files keep these settings for later starts.
+            defaults.recommend(&recommended::OF_GROUP);
         }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
             .then(|| prepare_quorum(group, state.as_ref(), &this, is_replica, &mut defaults));
@@ -376,7 +376,8 @@ mod tests {
         .concat();
         assert_eq!(
             options("a", &["--dir", "/nonexistent"]),
-            [&common[..], &["--replica-announce-ip a", "--replicate-users yes"]].concat()
+            [&common[..], &["--replica-announce-ip a", "--replicate-users yes", "--replicate-settings yes"]]
+                .concat()
         );
         let replica = ["--replica-announce-ip b", "--replicaof a 6379"];
         assert_eq!(options("b", &["--dir", "/nonexistent"]), [&common[..], &replica].concat());

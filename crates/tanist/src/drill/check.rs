@@ -82,6 +82,7 @@ impl Drill {
         let Some(option) = self.temporary_option() else { return Ok(()) };
         let instead = match option {
             "--down-after" => restart("--down-after TIME"),
+            "--quorum-commit" => restart(option),
             "--directive" | "--sentinel-directive" => restart(&format!("{option} LINE")),
             "--shards" | "--nodes" | "--sentinels" => create(&format!(" {option} N")),
             "--proxies" => "run cut-off without --dir".to_owned(),
@@ -117,6 +118,7 @@ impl Drill {
         let group = &self.group;
         let options = [
             (group.down_after.is_some(), "--down-after"),
+            (group.quorum_commit, "--quorum-commit"),
             (!group.directive.is_empty(), "--directive"),
             (!group.sentinel_directive.is_empty(), "--sentinel-directive"),
             (group.shards.is_some(), "--shards"),

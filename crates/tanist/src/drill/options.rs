@@ -19,7 +19,7 @@ use tanist_local::links::namespaces;
 use tanist_local::ports;
 use tanist_local::process::{Program, lock_starts};
 use tanist_protocol::MAX_MEMBERS;
-use tanist_topology::{Directives, Network, Topology};
+use tanist_topology::{Directives, Network, Topology, recommended};
 
 use crate::configuration;
 
@@ -46,6 +46,9 @@ pub(crate) struct GroupOptions {
     /// First port of the temporary group; the others follow [default: any free ports]
     #[arg(long)]
     pub(super) port: Option<u16>,
+    /// Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`
+    #[arg(long, conflicts_with_all = ["server_bin", "sentinel_bin"])]
+    pub(super) quorum_commit: bool,
     /// Directive for every node, 'NAME VALUE'; can be repeated
     #[arg(long, value_name = "LINE")]
     pub(super) directive: Vec<String>,
@@ -104,11 +107,16 @@ impl GroupOptions {
 
     /// Returns the directives of nodes and sentinels.
     pub(crate) fn given_directives(&self) -> Vec<String> {
-        [self.directive.clone(), self.sentinel_directive.clone()].concat()
+        [self.node_directives(), self.sentinel_directive.clone()].concat()
+    }
+
+    fn node_directives(&self) -> Vec<String> {
+        let quorum = ["quorum-commit yes".to_owned(), recommended::QUORUM_COMMIT_WAIT.line()];
+        quorum.into_iter().filter(|_| self.quorum_commit).chain(self.directive.iter().cloned()).collect()
     }
 
     pub(crate) fn extra_directives(&self) -> ExtraDirectives {
-        ExtraDirectives::new(&self.directive, &self.sentinel_directive)
+        ExtraDirectives::new(&self.node_directives(), &self.sentinel_directive)
     }
 
     /// Rejects options with which the group cannot start, or cannot accept a write. Starts nothing.
@@ -219,7 +227,7 @@ impl GroupOptions {
     fn spec(&self, network: Network) -> Result<GroupSpec> {
         let mut topology = self.shards.map_or_else(|| self.group(network), |shards| self.cluster(shards))?;
         topology.directives.extend(Directives::of_options(
-            &self.directive,
+            &self.node_directives(),
             &self.sentinel_directive,
             self.down_after.map(whole_millis),
         ));

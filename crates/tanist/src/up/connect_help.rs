@@ -7,11 +7,15 @@ use tanist_local::group::Layout;
 use tanist_topology::Kind;
 
 /// Returns commands and code to connect to the group, ready to be copied.
-pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> String {
+pub(super) fn text(layout: &Layout, primary: SocketAddr, has_quorum_commit: bool, detached: bool) -> String {
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
     let connect =
         if layout.is_cluster() { of_cluster(layout, &node, primary) } else { of_group(layout, &node) };
-    let drill = command("drill crash", &layout.dir);
+    let mut drill = command("drill crash", &layout.dir);
+    // Without a directory, the drill starts a group of its own.
+    if has_quorum_commit && drill.ends_with("drill crash") {
+        drill += " --quorum-commit";
+    }
     let stop = if detached {
         format!(
             "show status:    {}\nstop:           {}",

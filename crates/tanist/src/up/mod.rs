@@ -23,6 +23,7 @@ use tanist_local::group::{GroupSpec, Layout, LocalGroup, View};
 use tanist_local::ports;
 use tanist_local::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
+use tanist_topology::recommended::{self, Setting};
 use tanist_topology::{Directives, Network, Topology};
 
 use self::applied::Applied;
@@ -129,10 +130,10 @@ impl Up {
         let started = self.start_members(&mut group, &stop).and_then(|view| {
             quorum_commit.map_or(Ok(()), |is_on| group.set_quorum_commit(&view, is_on, START_TIMEOUT))?;
             self.start_proxy(&mut group)?;
-            view.agreement().map_err(Error::msg)
+            Ok((view.agreement().map_err(Error::msg)?, quorum_commit.unwrap_or(view.quorum().is_some())))
         });
-        let primary = match started {
-            Ok(primary) => primary,
+        let (primary, has_quorum_commit) = match started {
+            Ok(started) => started,
             Err(e) => {
                 // Members that were already running continue.
                 return Err(match group.stop_started() {
@@ -149,7 +150,9 @@ impl Up {
             }
         }
         group.unlock();
-        _ = print_verbatim(connect_help::text(&group.layout, primary, self.detach).trim_end());
+        _ = print_verbatim(
+            connect_help::text(&group.layout, primary, has_quorum_commit, self.detach).trim_end(),
+        );
         if let Some(warning) = connect_help::warning(&group.layout) {
             print_progress(warning);
         }
@@ -347,9 +350,7 @@ impl Up {
         // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         if self.server_bin.is_none() {
-            topology.directives.node.insert(1, "replicate-users yes".to_owned());
-            topology.directives.node.insert(2, "quorum-commit-wait 2000".to_owned());
-            topology.directives.node.insert(3, "compatible-info yes".to_owned());
+            topology.directives.node.splice(1..1, recommended::OF_NODES.map(Setting::line));
         }
         topology.directives.extend(self.directives());
         configuration::add_detection(

@@ -14,6 +14,7 @@ mod group;
 mod local_group;
 mod maintenance;
 mod proxy;
+mod repair;
 mod shards;
 mod standby;
 #[path = "../support/mod.rs"]
