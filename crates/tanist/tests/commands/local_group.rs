@@ -541,7 +541,7 @@ fn mistakes_in_options_of_drills_start_nothing() {
     for (options, expected) in [
         (&["--directive", "quorum-comit yes"][..], "Did you mean 'quorum-commit'?"),
         (&["--directive", "appendonly", "yes"], "--directive 'appendonly yes'"),
-        (&["--quorum-commit"], "--directive 'quorum-commit VALUE'"),
+        (&["--min-replicas-to-write"], "--directive 'min-replicas-to-write VALUE'"),
         (&["--directive", "failover-timeout 5000"], "use --sentinel-directive"),
         (&["--directive", "min-replicas-to-write 3"], "Use --nodes 4"),
         (&["--directive", "metrics-port 9121"], "the same port"),

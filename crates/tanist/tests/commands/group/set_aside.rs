@@ -96,7 +96,8 @@ fn backup_in_the_place_of_a_replicas_snapshot_is_kept_unchanged() {
     fs::write(group.file(1, "dump.rdb"), &backup).unwrap();
     group.start(1);
     group.await_value(&[1], "new", "1");
-    assert_eq!(group.call(1, "SAVE"), "OK");
+    // The replica has applied the `FLUSHALL` again, and refuses `SAVE` while it saves the result of that.
+    group.wait_until("the snapshot", || group.call(1, "SAVE") == "OK");
 
     group.await_set_aside(1, 1);
     let [file] = &group.set_aside(1, ".rdb")[..] else { panic!("not one file") };
