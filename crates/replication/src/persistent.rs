@@ -36,6 +36,8 @@ pub struct PersistentState {
 /// A directive of the group, as one node has applied it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupSetting {
+    /// The number of times that a primary has set it, so that the same value can be set again.
+    pub serial: u64,
     /// The value in the log.
     pub value: String,
     /// The value in the node's configuration that it overrides. A start with another one shows that an operator has edited

@@ -169,9 +169,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         RemovalRecord::Others(group, removals) => writeln!(text, "removals {group} {removals}"),
         RemovalRecord::Own => writeln!(text, "removed yes"),
     };
-    for (name, GroupSetting { value, overrides }) in &state.settings {
+    for (name, GroupSetting { serial, value, overrides }) in &state.settings {
         let (value, overrides) = (encode_text(Some(value)), encode_text(overrides.as_deref()));
-        let _ = writeln!(text, "setting {} {value} {overrides}", escape(name));
+        let _ = writeln!(text, "setting {} {serial} {value} {overrides}", escape(name));
     }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
@@ -377,8 +377,9 @@ fn encode_text(text: Option<&str>) -> String {
 
 fn parse_setting(line: &str) -> Option<(String, GroupSetting)> {
     let mut words = line.split(' ');
-    let name = unescape(words.next()?)?;
-    Some((name, GroupSetting { value: parse_text(words.next()?)??, overrides: parse_text(words.next()?)? }))
+    let (name, serial) = (unescape(words.next()?)?, words.next()?.parse().ok()?);
+    let (value, overrides) = (parse_text(words.next()?)??, parse_text(words.next()?)?);
+    Some((name, GroupSetting { serial, value, overrides }))
 }
 
 fn parse_text(value: &str) -> Option<Option<String>> {
@@ -512,7 +513,8 @@ mod tests {
         durable.files.file_end = Some(LogPos(600));
         durable.process.ports = vec![6380, 6379];
         for (name, value, overrides) in [("a", "", Some("x y")), ("b", "-", None), ("c", "1", Some(""))] {
-            let setting = GroupSetting { value: value.into(), overrides: overrides.map(Into::into) };
+            let setting =
+                GroupSetting { serial: 7, value: value.into(), overrides: overrides.map(Into::into) };
             durable.settings.insert(name.into(), setting);
         }
         durable.log.unlogged = durable.files.synced.map(UnloggedChanges::Until);

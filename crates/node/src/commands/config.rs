@@ -168,7 +168,6 @@ impl Node {
             self.end_quorum_commit(outs);
         }
         // The end of the step logs `replicate-users` and the replicated directives.
-        self.group_settings.note_change();
         self.repl.mark_dirty();
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);

@@ -68,6 +68,7 @@ impl Node {
             self.repl.reads.end_requests();
             outs.release_paused();
         }
+        self.group_settings.note_command(&checked.directives, !self.is_replica());
         self.configure(Box::new(checked.config), now, outs);
         if checked.directives.iter().any(|d| d.name == "quorum-commit") {
             self.begin_group(now, outs);

@@ -32,7 +32,7 @@ impl Node {
         if !self.may_log_settings() {
             return;
         }
-        if let Some(note) = self.group_settings.next_note(&self.config) {
+        if let Some(note) = self.group_settings.take_note(&self.config) {
             let mut entry = Vec::new();
             encode_command(&mut entry, &[b"PING", &note]);
             self.log.append(&entry);

@@ -77,14 +77,35 @@ fn full_resync_brings_the_settings_or_turns_them_off() {
 }
 
 #[test]
-fn same_command_can_be_sent_to_every_node_around_a_failover() {
+fn command_on_a_replica_changes_only_that_node_also_after_its_promotion() {
     let mut c = group(2);
-    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
-    assert_eq!(c.run(1, "CONFIG SET maxmemory-policy volatile-lru"), "OK");
+    c.run(0, "CONFIG SET maxmemory-policy volatile-lru");
+    assert_eq!(c.run(1, "CONFIG SET maxmemory-policy allkeys-lru lfu-log-factor 3"), "OK");
     c.run(0, "CONFIG SET maxmemory-samples 7");
-    assert_eq!([0, 1].map(|i| value(&c, i, POLICY)), ["allkeys-lru", "volatile-lru"]);
     promote(&mut c, 1);
-    assert_eq!([0, 1].map(|i| value(&c, i, POLICY)), ["volatile-lru"; 2]);
+    assert_eq!([0, 1].map(|i| value(&c, i, POLICY)), ["volatile-lru", "allkeys-lru"]);
+    assert_eq!([0, 1].map(|i| value(&c, i, "lfu-log-factor")), ["10", "3"]);
+}
+
+#[test]
+fn value_that_the_primary_has_already_corrects_a_replica() {
+    let mut c = group(2);
+    for _ in 0..2 {
+        c.run(1, "CONFIG SET maxmemory-policy allkeys-lru");
+        c.run(0, "CONFIG SET maxmemory-policy noeviction");
+        assert_eq!(value(&c, 1, POLICY), "noeviction");
+    }
+}
+
+#[test]
+fn change_that_is_saved_before_it_can_be_logged_reaches_the_replicas() {
+    let mut c = Group::replicated(2);
+    c.run(0, "CONFIG SET maxmemory-policy allkeys-lru");
+    c.members[0].world.step(Input::Rewritten { session: None, result: Ok(()) });
+    c.run(0, "CLIENT PAUSE 1000 WRITE");
+    c.run(0, "CONFIG SET replicate-settings yes");
+    c.advance_times(4, 500);
+    assert_eq!(value(&c, 1, POLICY), "allkeys-lru");
 }
 
 #[test]
@@ -140,7 +161,7 @@ fn turning_it_off_keeps_the_values_until_the_next_start() {
 fn note_changes_no_directive_of_the_host() {
     let mut config = ServerConfig::default();
     let mut settings = GroupSettings::new(&config);
-    settings.apply(b"TANIST-SETTINGS:dir /etc\nlater-version 1\nmaxmemory-policy \xff\n");
+    settings.apply(b"TANIST-SETTINGS:dir 1 /etc\nlater-version 1 1\nmaxmemory-policy 1 \xff\n");
     settings.follow(&mut config, &Default::default());
     assert_eq!(config, ServerConfig { replicate_settings: true, ..ServerConfig::default() });
 }
