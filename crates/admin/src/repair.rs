@@ -35,7 +35,7 @@ pub fn text(repair: &Repair) -> String {
         _ = writeln!(text, "\n{QUORUM_COMMIT_PRICE}");
     }
     let lists = [
-        ("The nodes also write their running values over these", &repair.also_saved),
+        ("The nodes save all their running settings, which replaces this in their files", &repair.also_saved),
         ("Left to you", &repair.skipped),
     ];
     for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
@@ -62,12 +62,10 @@ fn require_writable_files(repair: &Repair, target: &Target) -> Result<()> {
     for address in repair.steps.iter().flat_map(|step| step.route.nodes()).collect::<BTreeSet<_>>() {
         save(&mut open(&target.node_account, address)?).with_context(|| cannot(address))?;
     }
-    if let Some(Step { route: Route::Sentinels(all), .. }) = repair.steps.last() {
-        for address in all {
-            open_sentinel(target, address)?
-                .request(&["SENTINEL", "FLUSHCONFIG"])
-                .with_context(|| cannot(address))?;
-        }
+    for address in repair.steps.iter().flat_map(|step| step.route.sentinels()).collect::<BTreeSet<_>>() {
+        open_sentinel(target, address)?
+            .request(&["SENTINEL", "FLUSHCONFIG"])
+            .with_context(|| cannot(address))?;
     }
     Ok(())
 }

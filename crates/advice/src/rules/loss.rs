@@ -68,7 +68,7 @@ pub(super) const RULES: &[Rule] = &[
         "operate/guarantees.md#faults-that-lose-nothing",
     ]),
     Rule::new("unsaved-settings", unsaved::settings, [
-        "The next restart undoes directives that were changed with `CONFIG SET`.",
+        "The file does not show what the node runs with, and a restart undoes a `CONFIG SET` that was not replicated.",
         "Send `CONFIG REWRITE`, or change the file, the files that it includes, and the options that start the node.",
         "operate/maintenance.md#other-procedures",
     ]).seen_in(Source::Host).casting_doubt(),
@@ -111,10 +111,12 @@ fn no_persistence(case: &Case<'_>, found: &mut Found) {
 /// Returns the command that turns quorum commit on among members of Tanist, or else what must happen first.
 pub(super) fn start_of_quorum_commit(case: &Case<'_>) -> Fix {
     let deployment = case.deployment;
-    if deployment.sentinels.is_empty() && !deployment.is_cluster {
+    if deployment.sentinels.len() < 3 && !deployment.is_cluster {
         Fix::text(
-            "Add three sentinels first, without which a group with quorum commit does not recover from a crash. Then turn that on.",
+            "Run three sentinels first, without which a group with quorum commit may not recover from a crash. Then turn that on.",
         )
+    } else if deployment.nodes.len() + deployment.spare_nodes.len() < 3 && deployment.is_cluster {
+        Fix::text("Add a third node first, because one of two is no majority. Then turn on quorum commit.")
     } else if !deployment.nodes.iter().all(Node::is_in_sync) {
         Fix::text(
             "Bring all replicas in sync first, so that each of them becomes a member. Then turn on quorum commit.",

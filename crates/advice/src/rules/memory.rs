@@ -59,7 +59,11 @@ pub(super) const RULES: &[Rule] = &[
 fn misleading_info(case: &Case<'_>, found: &mut Found) {
     for (node, _) in case.running().filter(|(_, state)| state.info.lacks_compatible_info) {
         let evidence = "its `INFO` has fields that tools for Redis can misread";
-        found.at(node, Note, evidence, Fix::set(COMPATIBLE_INFO.name, COMPATIBLE_INFO.value));
+        let fix = match node.setting(COMPATIBLE_INFO.name) == "no" {
+            true => Fix::text("If your scripts do not need those fields, set `compatible-info yes`."),
+            false => Fix::set(COMPATIBLE_INFO.name, COMPATIBLE_INFO.value),
+        };
+        found.at(node, Note, evidence, fix);
     }
 }
 

@@ -10,7 +10,7 @@ use tanist_topology::recommended::{OF_GROUP, OF_NODES};
 use super::rehearsal::Outcome;
 use super::{Change, Finding, Fix, Found, Rule, Scope, Severity, loss};
 use crate::case::Case;
-use crate::deployment::{Deployment, Node};
+use crate::deployment::{Deployment, Member, Node};
 use crate::health::Disagreement;
 use crate::{Capacity, Requirements};
 
@@ -109,6 +109,12 @@ pub fn plan(deployment: &Deployment, needs: &Requirements, wants_quorum: bool) -
             .also_saved
             .extend((!nodes.is_empty()).then(|| format!("{}: {}", nodes.join(", "), finding.evidence)));
     }
+    let is_unread =
+        |name: &&&String| deployment.node(name).and_then(|node| node.host()?.file.as_ref()).is_none();
+    let unread = Vec::from_iter(changed.iter().filter(is_unread).map(|name| name.as_str())).join(", ");
+    repair.also_saved.extend((!unread.is_empty()).then(|| {
+        format!("{unread}: any edit that awaits a restart. To see those, run the doctor as root on each of these hosts")
+    }));
     Ok(repair)
 }
 
@@ -180,9 +186,10 @@ impl Change {
             Err(format!("{} {} would not last: {member} {why}", self.name, self.value))
         };
         if self.scope == Scope::Sentinels {
-            return Ok(Route::Sentinels(
-                deployment.sentinels.iter().map(|one| one.member.name.clone()).collect(),
-            ));
+            // Only those of Tanist have heartbeats.
+            let has_it = |member: &&Member| member.is_tanist() || self.name != "silent-after-milliseconds";
+            let sentinels = deployment.sentinels.iter().map(|sentinel| &sentinel.member).filter(has_it);
+            return Ok(Route::Sentinels(sentinels.map(|member| member.name.clone()).collect()));
         }
         let mut nodes =
             Vec::from_iter(self.targets(deployment, members).into_iter().map(|at| &deployment.nodes[at]));
@@ -232,6 +239,12 @@ impl Route {
             Route::Log(_) => 1,
             Route::Sentinels(_) => 2,
         }
+    }
+
+    /// Returns the sentinels that get the setting.
+    #[must_use]
+    pub fn sentinels(&self) -> &[String] {
+        if let Route::Sentinels(all) = self { all } else { &[] }
     }
 
     /// Returns the nodes that save the setting in their files.

@@ -1,6 +1,6 @@
 //! The rule that compares a running node with what its next start would read.
 
-use tanist_config::{Directive, Loaded, REPLICATED};
+use tanist_config::{Directive, Loaded};
 
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found};
@@ -154,8 +154,6 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             "databases" => node.config.cluster_enabled && value == "1",
             // A server lowers it to its limit of open files.
             "maxclients" => file.config.maxclients > node.config.maxclients,
-            // The state file has these.
-            _ if node.config.replicate_settings && REPLICATED.contains(&name) => true,
             _ => !has_changed && OF_ONE_HOST.contains(&name),
         };
         if saved == value || is_expected || state.info.options(true).any(|kept| kept == name) {

@@ -10,7 +10,7 @@ const MIGRATED: [&str; 5] = [
     "--directive=replicate-users no",
     "--directive=replicate-settings no",
     "--directive=quorum-commit-wait 0",
-    "--directive=compatible-info no",
+    "--directive=compatible-info auto",
     "--down-after=5s",
 ];
 
@@ -82,6 +82,26 @@ fn nothing_is_changed_while_a_member_is_down() {
 }
 
 #[test]
+fn quorum_commit_that_would_prevent_a_failover_is_refused_and_a_choice_is_respected() {
+    let dir = GroupDir::started("small", &["--nodes=2", "--sentinels=2", "--directive=compatible-info no"]);
+    fails(dir.run(&["doctor", "--fix", "--yes", "--quorum-commit"]), "Run three sentinels first");
+    assert!(text(&dir.run(&["doctor", "--fix", "--yes"])).contains("There is no safe fix to apply."));
+}
+
+#[test]
+fn plan_names_an_edit_that_it_would_overwrite() {
+    let dir = GroupDir::started("edited", &MIGRATED);
+    let file = dir.path.join("node-2/tanist.conf");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + "maxmemory-policy allkeys-lru\n")
+        .unwrap();
+    call(dir.port + 1, "CONFIG SET loglevel notice");
+    fails(
+        answer(&dir, &["doctor", "--fix"], "n\n"),
+        "maxmemory-policy is 'noeviction', but 'allkeys-lru' in its file",
+    );
+}
+
+#[test]
 fn keyspace_events_of_a_new_group_survive_a_switchover_and_a_restart() {
     let dir = GroupDir::started("events", &[]);
     assert_eq!(call(dir.port, "CONFIG SET notify-keyspace-events Egx"), "OK");
@@ -89,7 +109,6 @@ fn keyspace_events_of_a_new_group_survive_a_switchover_and_a_restart() {
     let events =
         || Vec::from_iter((dir.port..dir.port + 3).map(|port| setting(port, "notify-keyspace-events")));
     assert_eq!(events(), ["gxE"; 3]);
-    assert!(!text(&dir.run(&["doctor"])).contains("notify-keyspace-events"));
     restart(&dir);
     assert_eq!(events(), ["gxE"; 3]);
 
