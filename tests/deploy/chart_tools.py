@@ -33,9 +33,10 @@ def helm(*arguments, values, fails=False):
 
 
 class Api(http.server.BaseHTTPRequestHandler):
-    """The part of the Kubernetes API through which the chart finds its StatefulSet, which is `running`."""
+    """The part of the Kubernetes API through which the chart finds its StatefulSet, which is `running`, and its `maps`."""
 
     running = None
+    maps = ()
 
     @staticmethod
     @contextlib.contextmanager
@@ -61,6 +62,7 @@ class Api(http.server.BaseHTTPRequestHandler):
             "/apis": {"groups": []},
             "/apis/apps/v1/namespaces/default/statefulsets/r-tanist": self.running,
         }
+        replies |= {f"/api/v1/namespaces/default/configmaps/{it['metadata']['name']}": it for it in self.maps}
         for group, names in kinds.items():
             resources = [sets | {"name": name, "kind": kind} for name, kind in names.items()]
             replies["/api/v1" if group == "v1" else f"/apis/{group}"] = {"groupVersion": group, "resources": resources}

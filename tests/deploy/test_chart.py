@@ -212,6 +212,24 @@ def test_scaling():
         assert "cannot change" in helm(*template, values={"cluster": {"enabled": True}, "auth": {"enabled": False}}, fails=True)
 
 
+@pytest.mark.parametrize("is_cluster", [False, True])
+def test_upgrade_without_the_value_keeps_quorum_commit(monkeypatch, is_cluster):
+    monkeypatch.setattr(Api, "running", None)
+    with Api.serve() as options:
+
+        def upgrade(**values):
+            """Returns whether the topology has quorum commit, and whether the nodes get a `no`."""
+            values |= {"auth": {"enabled": False}, "pdb": None, "cluster": {"enabled": is_cluster, "skipWait": True}}
+            text = helm("template", "r", CHART, *options, values=values)
+            monkeypatch.setattr(Api, "maps", [it for it in objects_of(text) if it["kind"] == "ConfigMap"])
+            return "quorum-commit yes" in text, "TANIST_QUORUM_COMMIT\n" in text
+
+        assert upgrade() == (False, False)
+        assert upgrade(quorumCommit=True) == upgrade() == upgrade() == (True, False)
+        assert upgrade(quorumCommit=False) == (False, True)
+        assert upgrade() == (False, False)
+
+
 # YAML would read this name of a release as a boolean.
 TEMPLATE = ["template", "on", CHART, "--kube-version", VERSIONS[-1]]
 

@@ -27,7 +27,7 @@ tls:
   certKeyFilename: tls.key
   certCAFilename: ca.crt
   authClients: true
-quorumCommit: false
+quorumCommit: ""
 cluster:
   enabled: false
   shards: 3

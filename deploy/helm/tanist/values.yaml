@@ -49,8 +49,9 @@ tls:
   authClients: true
 
 # Recommended: no failure of a minority of the pods loses an acknowledged write. Starts a new group with quorum commit, or
-# converts a running one. Setting it back does not turn quorum commit off; see docs/operate/quorum-commit.md
-quorumCommit: false
+# converts a running one. If it is empty, a release keeps its setting. false alone does not turn quorum commit off; see
+# docs/operate/quorum-commit.md
+quorumCommit: ""
 
 # A cluster of shards instead of one group. It has no sentinels and no masterService, and replica.replicaCount has no effect
 cluster:

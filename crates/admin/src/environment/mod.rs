@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_client::{Client, Login, TlsOptions};
+use tanist_config::file::ConfigFile;
 use tanist_observation::Listing;
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
@@ -154,6 +155,13 @@ impl Group {
         let Some(file) = &self.file else { return Ok(self.topology.clone()) };
         let topology = read_topology(file)?;
         Ok(Topology { quorum_commit: self.quorum_commit.unwrap_or(topology.quorum_commit), ..topology })
+    }
+
+    /// Returns whether the variable or the file sets quorum commit to `no`, instead of just lacking it.
+    pub fn declines_quorum_commit(&self) -> bool {
+        let file = || ConfigFile::parse(&durable::read_text(self.file.as_ref()?).ok()?).ok();
+        let has_line = |file: ConfigFile| file.statements().any(|line| line.name == "quorum-commit");
+        !self.topology.quorum_commit && (self.quorum_commit.is_some() || file().is_some_and(has_line))
     }
 
     /// Whether the nodes form a cluster.

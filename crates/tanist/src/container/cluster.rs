@@ -14,6 +14,7 @@ use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};
 
 use super::passwords::{renew, with_current_passwords};
+use super::quorum_commit::Origin;
 use super::reconciler::Obstacle;
 
 /// Pause after an attempt that has failed, and after one that has found nothing to do.
@@ -26,15 +27,21 @@ pub(super) fn map_file(config: &ServerConfig) -> PathBuf {
 }
 
 /// Adds the directives of a node on this host. `own` is its configuration without them.
-pub(super) fn configure(group: &Group, host: &str, own: &ServerConfig, config: &mut Configuration) {
+pub(super) fn configure(
+    group: &Group,
+    host: &str,
+    own: &ServerConfig,
+    quorum_commit: Option<Origin>,
+    config: &mut Configuration,
+) {
     config.cluster_mode(host, group.tls.is_some());
     if let Some(ms) = group.silent_after_default {
         config.set("cluster-silent-after", ms.to_string());
     }
-    if group.topology.quorum_commit {
+    if quorum_commit.is_some() {
         config.line(SYNC_ALWAYS);
         // Any other node has the setting in its files, or would take itself for one that has lost them.
-        if !map_file(own).exists() {
+        if quorum_commit == Some(Origin::Described) && !map_file(own).exists() {
             config.set("quorum-commit", "yes");
         }
     }

@@ -3,28 +3,26 @@
 //! A node that has always run under its limit without `maxmemory` may have more data than that, and would begin to evict keys
 //! or refuse writes. Such a node does not get the setting, and neither does a new node for which its data is too large.
 
-use std::sync::mpsc::channel;
-use std::time::Duration;
-
-use tanist_admin::environment::{Group, Users};
+use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_config::ServerConfig;
 use tanist_runtime::durable;
 use tanist_text::lossless;
-use tanist_topology::Kind;
+
+use super::running_nodes;
 
 /// The variable with the `maxmemory` of a node that has none of its own; 0 if the container has no limit.
 const VARIABLE: &str = "TANIST_MAXMEMORY_DEFAULT";
 /// A file in `dir` that shows that the node takes the variable.
 const FLAG_FILE: &str = "maxmemory-default";
-/// Time for all nodes to reply, including name lookups.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the `maxmemory` of a node without its own. `has_run`: its directory has the files of an earlier run.
 pub(super) fn default(group: &Group, config: &ServerConfig, has_run: bool) -> Option<String> {
     let value = std::env::var(VARIABLE).ok().filter(|value| !value.is_empty())?;
     let bytes = value.parse().unwrap_or(0);
-    choose(value, config, || has_run || has_larger_node(group, bytes))
+    let has_larger_node =
+        || running_nodes::any(group, move |info| info.max_memory == 0 && info.used_memory > bytes);
+    choose(value, config, || has_run || has_larger_node())
 }
 
 fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> bool) -> Option<String> {
@@ -43,23 +41,6 @@ fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> b
         let _ = durable::write(&flag_file, b"");
     }
     Some(value).filter(|value| value != "0")
-}
-
-/// Returns whether a listed node runs without `maxmemory`, and uses more than these bytes.
-fn has_larger_node(group: &Group, bytes: u64) -> bool {
-    let (sender, replies) = channel();
-    for node in group.all_nodes().unwrap_or_default() {
-        let (account, sender) = (Users::default().account(Kind::Node, group), sender.clone());
-        // A name lookup can take longer than the timeout, so the thread may outlive this function.
-        std::thread::spawn(move || {
-            let info = account.reach(&node).ok().and_then(|mut node| node.describe().ok());
-            if info.is_some_and(|info| info.max_memory == 0 && info.used_memory > bytes) {
-                let _ = sender.send(());
-            }
-        });
-    }
-    drop(sender);
-    replies.recv_timeout(REPLY_TIMEOUT).is_ok()
 }
 
 #[cfg(test)]

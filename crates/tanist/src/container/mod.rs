@@ -11,7 +11,9 @@ mod cluster;
 mod former_data;
 mod memory;
 mod passwords;
+mod quorum_commit;
 mod reconciler;
+mod running_nodes;
 mod shutdown;
 mod start;
 

@@ -25,6 +25,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// How a node may start quorum commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Quorum {
+    /// Not at all: it only joins a group that has it.
+    Join,
     /// Only as the primary of a running group.
     Convert,
     /// Also in a new group: it is the first node of the list, and has no past itself.
@@ -101,6 +103,10 @@ impl Reconciler {
         }
         let others = || own.of_others(&self.group.all_nodes()?, &self.node_account);
         let event = match own.status.role {
+            NodeRole::Primary if quorum == Quorum::Join => {
+                self.quorum = None;
+                return Ok(());
+            }
             NodeRole::Primary => {
                 founding::require_replicas(&own, &others()?)?;
                 founding::require_tanist_sentinels(&self.group, &self.sentinel_account)?;

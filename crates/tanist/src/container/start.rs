@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::environment::{Group, Users};
-use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded, ServerConfig, UserLine};
 use tanist_replication::{PersistentState, decode_state};
@@ -16,6 +15,7 @@ use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority, reco
 
 use super::cluster::{self, Keeper};
 use super::passwords::{self, Follower};
+use super::quorum_commit::{self, Origin};
 use super::reconciler::{Quorum, Reconciler, node_account};
 use super::{former_data, memory, shutdown};
 
@@ -94,11 +94,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         memory::default(group, &all, has_run).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes));
     }
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
-        cluster::configure(group, host, &all, &mut defaults);
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
-        if !group.topology.quorum_commit && !set.contains("quorum-commit") {
-            warn_if_member(read_state(&state_file(&all, &this)));
-        }
+        let origin = quorum_commit::origin(group, read_state(&state_file(&all, &this)).as_ref());
+        cluster::configure(group, host, &all, origin, &mut defaults);
         companions.push(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
@@ -117,27 +115,15 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
             // A new group. The replicas and the data files keep these settings for later starts.
             defaults.recommend(&recommended::OF_GROUP);
         }
-        let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
-            .then(|| prepare_quorum(group, state.as_ref(), &this, is_replica, &mut defaults));
-        if quorum.is_none() && !set.contains("quorum-commit") {
-            warn_if_member(state);
-        }
+        let quorum = quorum_commit::origin(group, state.as_ref())
+            .filter(|_| !group.topology.nodes.is_empty())
+            .and_then(|origin| prepare_quorum(group, origin, state.as_ref(), &this, is_replica, &mut defaults));
         companions
             .extend(Reconciler::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
         companions
             .extend(group.all_nodes_file.as_ref().map(|_| Companion::NodeShutdown(group.clone(), port)));
     }
     ([config.options(), defaults.omit(&set).options()].concat(), companions)
-}
-
-/// Warns a node whose description lacks quorum commit, if it is a member.
-fn warn_if_member(state: Option<PersistentState>) {
-    if state.is_some_and(|state| state.members().is_some()) {
-        print_stderr(format_args!(
-            "warning: this node is a member of quorum commit, but TANIST_QUORUM_COMMIT is not set. Set it, so that the \
-             node syncs each write, and does not start as an empty primary if it loses its files"
-        ));
-    }
 }
 
 /// Fails if the node with these arguments has been in a cluster, and would now run without it. As a new member of a group it
@@ -215,14 +201,15 @@ fn node_port(group: &Group, own: &Loaded) -> u16 {
     if is_port_set { own.config.main_port() } else { group.port(Kind::Node) }
 }
 
-/// Adds the directives for quorum commit. Returns how the node may start it.
+/// Adds the directives for quorum commit. Returns how the node may start it; `None` for a member that only keeps it.
 fn prepare_quorum(
     group: &Group,
+    origin: Origin,
     state: Option<&PersistentState>,
     this: &Endpoint,
     is_replica: bool,
     config: &mut Configuration,
-) -> Quorum {
+) -> Option<Quorum> {
     config.line(SYNC_ALWAYS);
     let is_new = state.is_none_or(|state| state.facts().is_unused());
     if is_new {
@@ -230,13 +217,18 @@ fn prepare_quorum(
         // directive, the nodes of a group that is not converted yet would wait for an operator after a restart of all.
         config.set("quorum-commit", "yes");
     }
-    let may_found = is_new && !is_replica && group.topology.nodes.first().is_some_and(|first| first.is(this));
+    let is_first = group.topology.nodes.first().is_some_and(|first| first.is(this));
+    let may_found = origin == Origin::Described && is_new && !is_replica && is_first;
     let is_alone =
         state.is_some_and(|state| state.members().is_some_and(|members| members.is_only(state.node)));
     if (may_found || is_alone) && !group.all_nodes().is_ok_and(|nodes| nodes.len() == 1) {
         config.set("quorum-commit-forming", "yes");
     }
-    if may_found { Quorum::FoundOrConvert } else { Quorum::Convert }
+    match origin {
+        Origin::Kept => is_new.then_some(Quorum::Join),
+        Origin::Described if may_found => Some(Quorum::FoundOrConvert),
+        Origin::Described => Some(Quorum::Convert),
+    }
 }
 
 fn read_state(file: &Path) -> Option<PersistentState> {
@@ -351,8 +343,8 @@ mod tests {
     use super::*;
 
     fn group(host: &str) -> Group {
-        // No sentinel is asked.
-        let variables = [("TANIST_NODES", "a,b,c"), ("TANIST_HOST", host), ("TANIST_PASSWORD", "x y")];
+        // No sentinel and no node is asked.
+        let variables = [("TANIST_NODES", "a,b,c"), ("TANIST_HOST", host), ("TANIST_PASSWORD", "x y"), ("TANIST_QUORUM_COMMIT", "no")];
         let find =
             |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned());
         let mut group = Group::read(&find).unwrap();
@@ -459,8 +451,8 @@ mod tests {
         let start = |host, is_replica, state| {
             let mut config = Configuration::new(Kind::Node, "g");
             let quorum =
-                prepare_quorum(&group(host), state, &Endpoint::new(host, 6379), is_replica, &mut config);
-            (quorum, config.options()[1..].join(" "))
+                prepare_quorum(&group(host), Origin::Described, state, &Endpoint::new(host, 6379), is_replica, &mut config);
+            (quorum.unwrap(), config.options()[1..].join(" "))
         };
         let missing = None;
         let founder = (Quorum::FoundOrConvert, "--quorum-commit yes --quorum-commit-forming yes".to_owned());
@@ -468,6 +460,29 @@ mod tests {
         assert_eq!(start("a", false, missing), founder);
         assert_eq!(start("a", true, missing), other, "the sentinels name another primary");
         assert_eq!(start("b", false, missing), other);
+    }
+
+    #[test]
+    fn member_keeps_syncing_each_write_unless_the_description_has_no() {
+        let dir = tanist_local::Directory::new("container").unwrap();
+        let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
+        let file = dir.join("topology.conf");
+        let syncs = |state: &PersistentState, lines: &str| {
+            std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(state)).unwrap();
+            std::fs::write(&file, format!("node a\n{lines}")).unwrap();
+            let variables = |name: &str| match name {
+                "TANIST_TOPOLOGY" => Some(file.display().to_string()),
+                "TANIST_HOST" => Some("a".to_owned()),
+                _ => None,
+            };
+            let args = ["--dir".to_owned(), dir.display().to_string()];
+            server(&Group::read(&variables).unwrap(), &args).0.contains(&"--appendfsync always".into())
+        };
+        assert!(!syncs(&state, ""), "an operator has turned it off");
+        state.log.lineage.set_members(format!("1:{}", state.node).parse().ok());
+        assert!(syncs(&state, "") && syncs(&state, "shards 1"));
+        assert!(!syncs(&state, "quorum-commit no") && !syncs(&state, "shards 1\nquorum-commit no"));
+        assert!(!syncs(&state, "node-directive appendfsync everysec"));
     }
 
     #[test]
@@ -479,6 +494,7 @@ mod tests {
         let variables = |name: &str| match name {
             "TANIST_TOPOLOGY" => Some(topology.clone()),
             "TANIST_HOST" => Some("a".to_owned()),
+            "TANIST_QUORUM_COMMIT" => Some("no".to_owned()),
             _ => None,
         };
         let group = Group::read(&variables).unwrap();

@@ -32,6 +32,30 @@ fn containers_found_a_group_with_quorum_commit_that_survives_a_crash_of_all() {
 }
 
 #[test]
+fn containers_without_the_variable_keep_quorum_commit() {
+    let mut group =
+        Group::new("kept").with_lists().with(vec![("TANIST_QUORUM_COMMIT", "yes".to_owned())]).started();
+    let shows = |group: &Group, member, field: &str| {
+        group.call(member, &["INFO", "replication"]).is_some_and(|info| info.contains(field))
+    };
+    wait_until("three members", || (0..3).all(|member| shows(&group, member, "tanist_quorum_members:3")));
+    wait_until("a write", || group.call(0, &["SET", "k", "1"]).as_deref() == Some("OK"));
+    group.unset("TANIST_QUORUM_COMMIT");
+    // Without sentinels, no other node replaces the first one.
+    (3..6).for_each(|sentinel| group.stop(sentinel));
+    group.restart(1, drop);
+    group.restart(0, |dir| fs::remove_dir_all(dir).unwrap());
+    for member in [0, 1] {
+        wait_until("the start", || shows(&group, member, "role:"));
+        let address = SocketAddr::from(([127, 0, 0, 1], group.ports[member]));
+        let mut node = Client::login(address, TIMEOUT, Some(PASSWORD)).unwrap();
+        assert_eq!(node.setting("appendfsync").unwrap(), "always");
+        wait_until("the data is loaded", || !node.status().unwrap().unwrap().readiness.is_loading());
+        assert!(node.request(&["SET", "k", "2"]).is_err());
+    }
+}
+
+#[test]
 fn container_keeps_the_files_that_it_replaces_with_those_of_the_first_node() {
     let group = Group::new("former").with_lists();
     let (volume, snapshot) =

@@ -56,6 +56,25 @@ impl Group {
         self
     }
 
+    /// Removes a variable for later starts.
+    #[allow(dead_code, reason = "not all test programs use it")]
+    pub(crate) fn unset(&mut self, name: &str) {
+        self.variables.retain(|(other, _)| *other != name);
+    }
+
+    /// Kills a member, and starts it again after `change` has run on its directory.
+    #[allow(dead_code, reason = "not all test programs use it")]
+    pub(crate) fn restart(&mut self, member: usize, change: impl FnOnce(PathBuf)) {
+        self.members[member].kill();
+        change(self.member_dir(member));
+        self.members[member] = self.run(member);
+    }
+
+    #[allow(dead_code, reason = "not all test programs use it")]
+    pub(crate) fn stop(&mut self, member: usize) {
+        self.members[member].kill();
+    }
+
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = command();
         command.args(args).stdout(Stdio::null()).stderr(Stdio::null()).envs(self.variables.iter().cloned());

@@ -7,6 +7,15 @@
 {{- end }}
 {{- end }}
 
+{{/* Not empty with quorum commit. Without the value, a release keeps what its topology file has. */}}
+{{- define "tanist.quorumCommit" -}}
+{{- if include "tanist.text" .Values.quorumCommit }}{{ include "tanist.on" (list $ "quorumCommit") }}
+{{- else }}
+{{- $name := print (include "tanist.name" .) (ternary "" "-cluster" (empty (include "tanist.isCluster" .))) }}
+{{- if dig "data" "topology.conf" "" (lookup "v1" "ConfigMap" .Release.Namespace $name) | regexMatch "(?m)^quorum-commit yes$" }}yes{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* A value as JSON, under the key `value`. Takes a list of the chart's context and the name of the setting. */}}
 {{- define "tanist.at" -}}
 {{- $value := (first .).Values.AsMap }}

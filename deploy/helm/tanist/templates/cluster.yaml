@@ -21,7 +21,7 @@ data:
     {{- range $i := until (include "tanist.count" . | int) }}
     node {{ $name }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
-    {{- if include "tanist.on" (list $ "quorumCommit") }}
+    {{- if include "tanist.quorumCommit" $ }}
     quorum-commit yes
     {{- end }}
 {{- include "tanist.findRunning" . }}

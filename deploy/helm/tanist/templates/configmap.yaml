@@ -15,7 +15,7 @@ data:
     {{- range $i := until (min 3 .Values.replica.replicaCount | int) }}
     node {{ include "tanist.name" $ }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
-    {{- if include "tanist.on" (list $ "quorumCommit") }}
+    {{- if include "tanist.quorumCommit" $ }}
     quorum-commit yes
     {{- end }}
     sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
@@ -34,7 +34,7 @@ data:
     dir /data
     {{- if include "tanist.isCluster" . }}
     cluster-node-timeout {{ include "tanist.ofCluster" (list $ "nodeTimeoutMilliseconds" 5000) }}
-    {{- if include "tanist.on" (list $ "quorumCommit") }}
+    {{- if include "tanist.quorumCommit" $ }}
     appendfsync always
     {{- end }}
     {{- if include "tanist.on" (list $ "tls.enabled") }}

@@ -75,6 +75,10 @@ spec:
         - name: redis
           {{- include "tanist.container" . | nindent 10 }}
             {{- include "tanist.extraPassword" . | nindent 12 }}
+            {{- if and (include "tanist.text" .Values.quorumCommit) (not (include "tanist.quorumCommit" .)) }}
+            - name: TANIST_QUORUM_COMMIT
+              value: "no"
+            {{- end }}
             - name: TANIST_MAXMEMORY_DEFAULT
               value: {{ include "tanist.maxmemory" . | quote }}
             {{- /* An earlier chart has run such a release on its snapshot. */}}
