@@ -225,3 +225,22 @@ def test_status_explains_why_sentinels_with_different_addresses_of_the_primary_e
     wait("the advice", lambda: advice in site.tanist("status", "--sentinel", other, status=None))
     monitor("127.0.0.1", a.host)
     prevented([b, c], [local, other], early)
+
+
+def test_members_keep_their_ids_and_votes_at_other_ports(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    for node in (b, a):
+        status = node.call("TANIST", "STATUS")
+        own_id = status[status.index("node-id") + 1]
+        node.shut_down()
+        node.port = PORT + 1
+        node.append(f"port {node.port}")
+        node.start()
+        assert own_id in node.call("TANIST", "STATUS")
+        assert [file.name for file in node.data.glob("*.state")] == [f"tanist-{node.port}.state"]
+        agree([a, b, c], sentinels)
+    crash(c)
+    primary = agree([a, b], sentinels)
+    primary.insist("SET", "later", "value")
+    assert has(primary, early)
+    site.findings.append("early served")

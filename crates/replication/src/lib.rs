@@ -58,7 +58,7 @@ pub use partners::Partners;
 pub use peers::{KnownSentinel, Peers};
 pub use persistent::{
     Contacts, FileRecord, GroupSetting, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord,
-    RestoreRecord, Service, VoteRecord,
+    RestoreRecord, Service, Setup, VoteRecord,
 };
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use reads::{ReadNotice, ReadNumber, ReadRequest, Reader, put_expired};

@@ -64,8 +64,22 @@ pub struct ProcessRecord {
     /// The last ports on which the process has listened. The next one may be started with any of them, and must find
     /// this state although the file is named after another.
     pub ports: Vec<u16>,
+    /// The setup of the last start. The next one finds this state by it, if it has none of those ports.
+    pub setup: Option<Setup>,
     /// RM6: the node derives its removal keys from this, and never sends it.
     pub secret: Option<u128>,
+}
+
+/// A checksum of what distinguishes a node on its host, apart from its ports: its directory and the names of its files.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Setup(pub(crate) u64);
+
+impl Setup {
+    /// Returns the checksum of these parts.
+    #[must_use]
+    pub fn of(parts: &[&[u8]]) -> Setup {
+        Setup(crc_fast::checksum(crc_fast::CrcAlgorithm::Crc64Redis, &parts.join(&0)))
+    }
 }
 
 /// What binds a node in elections.

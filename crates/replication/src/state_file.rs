@@ -13,7 +13,7 @@ use crate::election::{
 use crate::lineage::LogEnd;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
-use crate::persistent::{GroupSetting, RemovalRecord, VoteRecord};
+use crate::persistent::{GroupSetting, RemovalRecord, Setup, VoteRecord};
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
@@ -122,6 +122,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     }
     for port in &state.process.ports {
         let _ = writeln!(text, "port {port}");
+    }
+    if let Some(Setup(setup)) = state.process.setup {
+        let _ = writeln!(text, "setup {setup}");
     }
     if let Some(end) = state.files.file_end {
         let _ = writeln!(text, "flushed-end {end}");
@@ -288,6 +291,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.contacts.partners.push(parse_with(("partner", value), parse_partner)?)
             }
             Some(("port", port)) => durable.process.ports.push(parse(("port", port))?),
+            Some(("setup", value)) => durable.process.setup = Some(Setup(parse(("setup", value))?)),
             Some(("restore", id)) => durable.restore.last = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("restore-offered", value)) => {
                 durable.restore.last = Some(Restoration::Offered(parse(("restore-offered", value))?))
@@ -517,6 +521,7 @@ mod tests {
                 GroupSetting { serial: 7, value: value.into(), overrides: overrides.map(Into::into) };
             durable.settings.insert(name.into(), setting);
         }
+        durable.process.setup = Some(Setup(u64::MAX));
         durable.log.unlogged = durable.files.synced.map(UnloggedChanges::Until);
         durable
     }

@@ -31,7 +31,7 @@ use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
 use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, title, tls};
-use tanist_storage::{Host as _, Latest, SkippedSnapshot, Source, StateFile};
+use tanist_storage::{Host as _, Latest, Launch, SkippedSnapshot, Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
@@ -200,8 +200,9 @@ fn serve(
     let mut node = Node::new(config, identity, seeds, clock.now());
     load_users(&mut node)?;
     disk::remove_leftovers(node.config(), options.file.as_deref());
+    let launch = Launch { config: node.config(), file: options.file.as_deref() };
     let mut state_file =
-        run_blocking(StateFile::find(&Os, &lossless::path(&node.config().dir), node.config()))
+        run_blocking(StateFile::find_at_start(&Os, &lossless::path(&node.config().dir), launch))
             .map_err(|error| format!("Cannot find or rename the state file: {}", listen::describe(&error)))?;
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new(state_file.path());

@@ -16,11 +16,13 @@
 mod jobs;
 mod log_files;
 pub mod set_aside;
+mod setup;
 mod start;
 mod state;
 
 pub use jobs::{Job, Jobs, temporary_files};
 pub use log_files::{AppendOnlyFiles, Pending, Turn};
+pub use setup::Launch;
 pub use start::{Latest, SkippedSnapshot, Source, existing_files, find, load, retire_if_outdated};
 pub use state::StateFile;
 pub use tanist_node::Location;

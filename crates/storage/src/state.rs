@@ -11,7 +11,7 @@
 //! One fact must outlast a full disk: that the node ends with outdated data files (B9). If a state with it cannot be
 //! written, the old file gets a second name, which needs no space.
 
-use crate::Host;
+use crate::{Host, Launch};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -22,6 +22,7 @@ use tanist_durable::{
 };
 use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
 use tanist_recovery::start::standing::{has_outdated_files, with_outdated_files};
+use tanist_replication::Setup;
 use tanist_types::Rng;
 
 /// Maximum size in bytes of a `cluster-config-file` that is searched for the former ports.
@@ -37,6 +38,8 @@ pub struct StateFile<F: FileSystem> {
     disabled: bool,
     /// The second name exists.
     is_outdated: bool,
+    /// Each write records this.
+    setup: Option<Setup>,
 }
 
 impl<F: FileSystem> StateFile<F> {
@@ -48,6 +51,7 @@ impl<F: FileSystem> StateFile<F> {
             lock: None,
             disabled: false,
             is_outdated: false,
+            setup: None,
         }
     }
 
@@ -64,15 +68,72 @@ impl<F: FileSystem> StateFile<F> {
         if matches!(if_found(fs.metadata(&own.path).await), Ok(None))
             && let Some(former) = own.lock_former(fs, config).await?
         {
-            fs.rename(&former.path, &own.path).await?;
-            fs.sync_directory_of(&own.path).await?;
-            tracing::info!(
-                "The port has changed: renamed {} to {}",
-                former.path.display(),
-                own.path.display()
-            );
+            own.take_over(fs, &former).await?;
         }
         Ok(own)
+    }
+
+    /// Like [`StateFile::find`], for the node itself. It also takes over the file of the same node with other ports.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn find_at_start(fs: &F, dir: &Path, launch: Launch<'_>) -> io::Result<Self> {
+        let own =
+            StateFile { setup: launch.setup(fs, dir).await, ..Self::find(fs, dir, launch.config).await? };
+        if matches!(if_found(fs.metadata(&own.path).await), Ok(None))
+            && let Some(former) = own.lock_same_setup(fs, launch).await?
+        {
+            own.take_over(fs, &former).await?;
+        }
+        Ok(own)
+    }
+
+    /// Returns the present path of the file that [`StateFile::find_at_start`] would use. Renames and removes nothing.
+    pub async fn locate(fs: &F, dir: &Path, launch: Launch<'_>) -> PathBuf {
+        let own =
+            StateFile { setup: launch.setup(fs, dir).await, ..Self::new(dir, launch.config.main_port()) };
+        if fs.metadata(&own.path).await.is_ok() {
+            return own.path;
+        }
+        let former = match own.lock_former(fs, launch.config).await {
+            Ok(None) => own.lock_same_setup(fs, launch).await,
+            found => found,
+        };
+        former.ok().flatten().unwrap_or(own).path
+    }
+
+    /// Gives the locked file of a former port the name of this one.
+    async fn take_over(&self, fs: &F, former: &Self) -> io::Result<()> {
+        // The second name of a link is beside its target, and stays valid.
+        let outdated = former.path.with_extension("outdated");
+        let is_outdated = if_found(fs.metadata(&outdated).await)?.is_some();
+        if is_outdated {
+            // After a crash, either name of the state file must have its second one.
+            if_found(fs.remove(&self.outdated_path(fs)).await)?;
+            fs.link(&outdated, &self.outdated_path(fs)).await?;
+            fs.sync_directory_of(&self.path).await?;
+        }
+        fs.rename(&former.path, &self.path).await?;
+        fs.sync_directory_of(&self.path).await?;
+        if is_outdated {
+            fs.remove(&outdated).await?;
+        }
+        tracing::info!("The port has changed: renamed {} to {}", former.path.display(), self.path.display());
+        Ok(())
+    }
+
+    /// Locks and returns the file of a stopped node that has had the setup of this start, if no other node has had it too.
+    async fn lock_same_setup(&self, fs: &F, launch: Launch<'_>) -> io::Result<Option<Self>> {
+        let mut same = Vec::new();
+        for other in if_accessible(Self::all_in(fs, directory_of(&self.path)).await)? {
+            let bytes = if_accessible(read_whole(fs, &other.path, MAX_FILE_BYTES).await)?.unwrap_or_default();
+            let state = decode_state(&bytes)
+                .ok()
+                .filter(|state| self.setup.is_some() && state.process.setup == self.setup);
+            same.extend(state.map(|state| (other, state)));
+        }
+        let Ok([(mut former, state)]) = <[_; 1]>::try_from(same) else { return Ok(None) };
+        Ok((launch.continues(&state) && former.lock(fs).is_ok()).then_some(former))
     }
 
     /// Whether this file exists, or one that [`StateFile::find`] would give its name. Renames and removes nothing.
@@ -231,6 +292,12 @@ impl<F: FileSystem> StateFile<F> {
             return Ok(());
         }
         self.lock(fs)?;
+        let with_setup = self.setup.and_then(|setup| {
+            let mut state = decode_state(bytes).ok()?;
+            state.process.setup = Some(setup);
+            Some(encode_state(&state))
+        });
+        let bytes = with_setup.as_deref().unwrap_or(bytes);
         let (result, name) = (write(fs, &self.path, bytes).await, self.outdated_path(fs));
         if result.is_ok() && self.is_outdated {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
@@ -422,6 +489,71 @@ mod tests {
         let config = ServerConfig { port: 3, cluster_enabled: true, ..ServerConfig::default() };
         let file = run_blocking(StateFile::find(&Os, dir, &config)).unwrap();
         assert_eq!(std::fs::read(file.path()).unwrap(), b"2");
+    }
+
+    /// Starts a node with these options, and writes its state. Returns its file, and whether that was there before.
+    fn start(dir: &Path, file: Option<&str>, config: &ServerConfig) -> (StateFile<Os>, bool) {
+        let launch = Launch { config, file: file.map(Path::new) };
+        let was_there = run_blocking(StateFile::locate(&Os, dir, launch)).exists();
+        let mut state = run_blocking(StateFile::find_at_start(&Os, dir, launch)).unwrap();
+        assert_eq!(state.path().exists(), was_there);
+        let fresh = PersistentState::fresh(&mut Rng::from_seed(1));
+        run_blocking(state.replace(&Os, &encode_state(&fresh))).unwrap();
+        (state, was_there)
+    }
+
+    fn at_port(port: u16) -> ServerConfig {
+        ServerConfig { port, ..ServerConfig::default() }
+    }
+
+    #[test]
+    fn node_with_another_port_takes_its_file_and_the_second_name() {
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
+        start(dir, Some("/a.conf"), &at_port(1));
+        assert!(start(dir, Some("/a.conf"), &at_port(2)).1);
+        std::fs::write(dir.join("tanist-2.outdated"), "").unwrap();
+        assert!(start(dir, Some("/a.conf"), &at_port(3)).1);
+        let names = ["1.state", "2.state", "2.outdated", "3.outdated"];
+        assert_eq!(
+            names.map(|name| dir.join(format!("tanist-{name}")).exists()),
+            [false, false, false, true]
+        );
+    }
+
+    #[test]
+    fn other_node_in_the_directory_takes_no_file() {
+        let takes = |first: (Option<&str>, &ServerConfig), second: (Option<&str>, &ServerConfig)| {
+            let dir = tempfile::tempdir().unwrap();
+            start(dir.path(), first.0, first.1);
+            start(dir.path(), second.0, second.1).1
+        };
+        let (file, one, two) = (Some("/a.conf"), at_port(1), at_port(2));
+        assert!(!takes((file, &one), (Some("/b.conf"), &two)));
+        assert!(!takes((file, &one), (file, &ServerConfig { dbfilename: "b.rdb".into(), ..two.clone() })));
+        let mut by_option = two.clone();
+        by_option.lists.options = ["port"].into_iter().collect();
+        assert!(!takes((file, &one), (file, &by_option)) && !takes((None, &one), (None, &two)));
+        assert!(takes((None, &one), (None, &ServerConfig { appendonly: true, ..by_option })));
+
+        let dir = tempfile::tempdir().unwrap();
+        let running = start(dir.path(), file, &one);
+        assert!(!start(dir.path(), file, &two).1, "the first one runs");
+        drop(running);
+        assert!(!start(dir.path(), file, &at_port(3)).1, "it could be either");
+    }
+
+    #[test]
+    fn copy_of_the_directory_at_another_port_is_a_new_node() {
+        let temporary = tempfile::tempdir().unwrap();
+        let [dir, original] = ["a", "b"].map(|name| temporary.path().join(name));
+        std::fs::create_dir(&dir).unwrap();
+        start(&dir, Some("/a.conf"), &at_port(1));
+        // As in containers, the copy has the same path.
+        std::fs::rename(&dir, &original).unwrap();
+        std::fs::create_dir(&dir).unwrap();
+        std::fs::copy(original.join("tanist-1.state"), dir.join("tanist-1.state")).unwrap();
+        assert!(!start(&dir, Some("/a.conf"), &at_port(2)).1);
     }
 
     #[test]

@@ -254,12 +254,26 @@ impl Process {
                 .iter()
                 .any(|port| *port != 0 && [running.port, running.tls_port].contains(port))
         };
+        let own_port = locked.unwrap_or(running.main_port());
+        let state_file = |port: u16| self.path(&format!("tanist-{port}.state"));
+        // Earlier versions record no setup.
+        let keeps_setup = |next: &ServerConfig| {
+            let names = |config: &ServerConfig| {
+                [&config.dbfilename, &config.appenddirname, &config.appendfilename].map(String::clone)
+            };
+            names(next) == names(running)
+                && fs::read_to_string(state_file(own_port)).is_ok_and(|text| text.contains("\nsetup "))
+        };
         // A node of a cluster finds its former ports in its map.
         let moved = edited.filter(|file| {
-            file.seen.contains_key("port") && !running.cluster_enabled && !keeps_a_port(&file.config)
+            file.seen.contains_key("port")
+                && !running.cluster_enabled
+                && !keeps_a_port(&file.config)
+                && !keeps_setup(&file.config)
         });
-        let port: u16 = moved.map(|file| file.config.main_port()).or(locked).unwrap_or(running.main_port());
-        self.path(&format!("tanist-{port}.state")).try_exists().is_ok_and(|exists| !exists)
+        state_file(moved.map_or(own_port, |file| file.config.main_port()))
+            .try_exists()
+            .is_ok_and(|exists| !exists)
     }
 
     /// Returns the lowest memory limit of its control group and of those above it.

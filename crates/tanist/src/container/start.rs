@@ -9,7 +9,8 @@ use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded, ServerConfig, UserLine};
 use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
-use tanist_runtime::durable;
+use tanist_runtime::durable::{self, Os, run_blocking};
+use tanist_storage::{Launch, StateFile};
 use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority, recommended};
 
@@ -86,28 +87,28 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         defaults.set("primary-resume-timeout", "0");
     }
     let all = with_group_directives(group, args, &own, port);
+    let file = state_file(&all, args, port);
     let mut companions = Vec::from_iter(Follower::new(group, port, None).map(Companion::Passwords));
-    if let Some(host) = group.host.as_ref().filter(|_| !set.contains("maxmemory")) {
+    if group.host.is_some() && !set.contains("maxmemory") {
         // A group of one node has no state file.
-        let files = [state_file(&all, &Endpoint::new(host, port)), cluster::map_file(&all)];
+        let files = [file.clone(), cluster::map_file(&all)];
         let has_run = files.iter().any(|file| file.exists()) || !former_data::data_files(&all).is_empty();
         memory::default(group, &all, has_run).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes));
     }
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
-        let origin = quorum_commit::origin(group, read_state(&state_file(&all, &this)).as_ref());
+        let origin = quorum_commit::origin(group, read_state(&file).as_ref());
         cluster::configure(group, host, &all, origin, &mut defaults);
         companions.push(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
         defaults.announce(host, None);
-        let primary = first_primary(group, &all, &this);
+        let primary = first_primary(group, &file, &this);
         if let Some(primary) = &primary {
             defaults.follow(primary);
             former_data::keep(&all, primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
-        let file = state_file(&all, &this);
         let state = read_state(&file);
         let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
         let has_waited = is_first && state.as_ref().is_some_and(|state| state.facts().is_unused());
@@ -117,7 +118,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         }
         let quorum = quorum_commit::origin(group, state.as_ref())
             .filter(|_| !group.topology.nodes.is_empty())
-            .and_then(|origin| prepare_quorum(group, origin, state.as_ref(), &this, is_replica, &mut defaults));
+            .and_then(|origin| {
+                prepare_quorum(group, origin, state.as_ref(), &this, is_replica, &mut defaults)
+            });
         companions
             .extend(Reconciler::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
         companions
@@ -150,7 +153,7 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     // A node that has been in a group since then knows its sentinels.
     let is_of_cluster =
         |state: PersistentState| Path::new(&votes).exists() && state.contacts.peers.sentinels().is_empty();
-    let file = host.map(|host| state_file(&config, &Endpoint::new(host, port)));
+    let file = host.map(|_| state_file(&config, args, port));
     if file.is_some_and(|file| !file.exists() || read_state(&file).is_some_and(is_of_cluster)) {
         bail!(
             "{} shows that this node has been in a cluster, but the description has no shards. Add their number, or \
@@ -164,11 +167,13 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
 /// Fails if quorum commit is requested and not on yet, but the reconciler could not send its command to the node with these
 /// arguments. The group would run without the guarantee.
 pub(super) fn require_reconciler_access(group: &Group, args: &[String]) -> Result<()> {
-    let Some(host) = group.host.as_ref().filter(|_| group.topology.quorum_commit) else { return Ok(()) };
+    if group.host.is_none() || !group.topology.quorum_commit {
+        return Ok(());
+    }
     let Ok(own) = load(args) else { return Ok(()) };
     let port = node_port(group, &own);
     let config = with_group_directives(group, args, &own, port);
-    let state = read_state(&state_file(&config, &Endpoint::new(host, port)));
+    let state = read_state(&state_file(&config, args, port));
     if state.is_some_and(|state| state.members().is_some()) {
         return Ok(());
     }
@@ -235,8 +240,17 @@ fn read_state(file: &Path) -> Option<PersistentState> {
     decode_state(&std::fs::read(file).ok()?).ok()
 }
 
-fn state_file(config: &ServerConfig, this: &Endpoint) -> PathBuf {
-    lossless::path(&config.dir).join(format!("tanist-{}.state", this.port))
+/// Returns the state file of the node with these arguments. It may still be named after a former port.
+fn state_file(config: &ServerConfig, args: &[String], port: u16) -> PathBuf {
+    let (mut config, dir) = (config.clone(), lossless::path(&config.dir));
+    if config.main_port() != port {
+        config.port = port;
+    }
+    // The server may get its port as an option, so this finds no file that it would not take.
+    config.lists.options = ["port"].into_iter().collect();
+    let file = CommandLine::parse(args).file.and_then(|file| std::path::absolute(lossless::path(&file)).ok());
+    let launch = Launch { config: &config, file: file.as_deref() };
+    run_blocking(StateFile::locate(&Os, &dir.canonicalize().unwrap_or(dir), launch))
 }
 
 /// Returns the directives in the description of the group for its member at this port of this host.
@@ -258,8 +272,8 @@ fn load(args: &[String]) -> Result<Loaded> {
 
 /// Returns the primary for the first start of the node at `this` address; `None` if it is the primary itself. Later
 /// the node and the sentinels know the roles.
-fn first_primary(group: &Group, config: &ServerConfig, this: &Endpoint) -> Option<Endpoint> {
-    if group.topology.nodes.is_empty() || state_file(config, this).exists() {
+fn first_primary(group: &Group, state_file: &Path, this: &Endpoint) -> Option<Endpoint> {
+    if group.topology.nodes.is_empty() || state_file.exists() {
         return None;
     }
     // The node may replace one that has lost its disk, while another is the primary.
@@ -344,7 +358,12 @@ mod tests {
 
     fn group(host: &str) -> Group {
         // No sentinel and no node is asked.
-        let variables = [("TANIST_NODES", "a,b,c"), ("TANIST_HOST", host), ("TANIST_PASSWORD", "x y"), ("TANIST_QUORUM_COMMIT", "no")];
+        let variables = [
+            ("TANIST_NODES", "a,b,c"),
+            ("TANIST_HOST", host),
+            ("TANIST_PASSWORD", "x y"),
+            ("TANIST_QUORUM_COMMIT", "no"),
+        ];
         let find =
             |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned());
         let mut group = Group::read(&find).unwrap();
@@ -419,6 +438,19 @@ mod tests {
     }
 
     #[test]
+    fn node_with_another_port_keeps_its_role() {
+        let dir = tanist_local::Directory::new("container").unwrap();
+        let path = dir.canonicalize().unwrap();
+        let config = ServerConfig::default();
+        let launch = Launch { config: &config, file: None };
+        let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
+        (state.group, state.process.setup) = (Some("g".into()), run_blocking(launch.setup(&Os, &path)));
+        std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(&state)).unwrap();
+        let options = options("b", &["--dir", dir.to_str().unwrap(), "--port", "7000"]);
+        assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
+    }
+
+    #[test]
     fn first_node_that_has_only_waited_still_begins_with_replicated_users() {
         let dir = tanist_local::Directory::new("container").unwrap();
         let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
@@ -450,8 +482,14 @@ mod tests {
     fn only_the_first_node_of_a_new_group_may_found_it() {
         let start = |host, is_replica, state| {
             let mut config = Configuration::new(Kind::Node, "g");
-            let quorum =
-                prepare_quorum(&group(host), Origin::Described, state, &Endpoint::new(host, 6379), is_replica, &mut config);
+            let quorum = prepare_quorum(
+                &group(host),
+                Origin::Described,
+                state,
+                &Endpoint::new(host, 6379),
+                is_replica,
+                &mut config,
+            );
             (quorum.unwrap(), config.options()[1..].join(" "))
         };
         let missing = None;

@@ -99,7 +99,7 @@ impl Restore {
         let states = run_blocking(StateFile::all_in(&Os, &dir)).unwrap_or_default();
         if let Some(other) = states.iter().find(|other| !has_state && other.path() != state) {
             bail!(
-                "there is the state file {}, but none for port {port}. Name the node's port, or delete that file if \
+                "there is the state file {}, but none for port {port}. Name the node's port, or rename that file if \
                  the port has changed; nothing was changed",
                 other.path().display()
             );
