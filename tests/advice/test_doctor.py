@@ -592,15 +592,6 @@ def replica_that_its_file_declares_a_primary(site):
     site.nodes[2].append("replicaof no one")
 
 
-@case("unsaved-settings", tanist=True, classic=False, is_fixed=False)
-def replica_that_its_command_line_declares_a_primary(site):
-    node = site.nodes[0]
-    site.sentinels[0].insist("SENTINEL", "FAILOVER", "g")
-    wait("its end", lambda: node.field("master_link_status") == "up", TIMEOUT)
-    node.restart(prefix=["sh", "-c", 'exec "$@" --replicaof no one', "sh"])
-    wait("its link", lambda: node.field("master_link_status") == "up", TIMEOUT)
-
-
 @case("unsaved-settings", tanist=True)
 def deleted_line_of_the_password(site):
     file = site.nodes[2].config

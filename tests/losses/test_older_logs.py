@@ -1,5 +1,7 @@
 """A node with an older log becomes the primary, and the node with the newer log returns."""
 
+import pytest
+
 from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, replica_of
@@ -19,7 +21,7 @@ def test_primary_is_cut_off_with_its_clients(site):
     recoverable([a, b, c], sentinels, early, later, third)
 
 
-def _restart_with_old_snapshot(site, *lines):
+def _restart_with_old_snapshot(site, *lines, added=()):
     """Returns a group whose primary has restarted and is cut off, and the keys that only its replicas have."""
     (a, b, c), sentinels, _ = site.group(primary=site.node(*SNAPSHOTS, *lines))
     backup_of(a)
@@ -27,20 +29,22 @@ def _restart_with_old_snapshot(site, *lines):
     later = write(a, "later", [b, c])
     crash(*sentinels, a)
     cut([a], [b, c])
+    a.append(*added)
     a.start()
     return (a, b, c), sentinels, later
 
 
 def _resume_with_old_snapshot(site):
     """Also lets that primary resume, and returns the keys that only it has."""
-    nodes, sentinels, later = _restart_with_old_snapshot(site, "replicaof no one")
+    nodes, sentinels, later = _restart_with_old_snapshot(site, added=["replicaof no one"])
     third = write(nodes[0], "third")
     assert not has(nodes[0], later)
     return nodes, sentinels, later, third
 
 
-def test_primary_waits_for_its_partners(site):
-    nodes, _, later = _restart_with_old_snapshot(site)
+@pytest.mark.parametrize("lines", [[], ["replicaof no one"]])
+def test_primary_waits_for_its_partners(site, lines):
+    nodes, _, later = _restart_with_old_snapshot(site, *lines)
     assert not happens(nodes[0].is_primary)
     heal()
     prevented(nodes, [], later)
@@ -121,7 +125,23 @@ def test_replica_whose_disk_has_recorded_nothing_starts_first(site):
     recoverable([a, b], sentinels, early, later, third)
 
 
-def test_leftover_line_makes_an_outdated_replica_a_primary(site):
+def test_leftover_line_leaves_an_outdated_replica_a_replica(site):
+    (a, b, c), sentinels, early = site.group()
+    c.shut_down()
+    c.configure("replicaof no one")
+    c.start()
+    agree([a, b, c], sentinels)
+    c.shut_down()
+    later = write(a, "later", [b])
+    crash(*sentinels, a, b)
+    c.configure("replicaof no one")
+    c.start()
+    assert not offer([c], "third")
+    start(a, b, *sentinels)
+    prevented([a, b, c], sentinels, early, later)
+
+
+def test_new_line_makes_an_outdated_replica_a_primary(site):
     (a, b, c), sentinels, early = site.group()
     c.shut_down()
     later = write(a, "later", [b])

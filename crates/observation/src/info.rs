@@ -90,6 +90,7 @@ record! {
         is_unannounced = "replica_announced" == "0",
         is_paused = "paused_reason" == "client_pause",
         is_declared_primary = "tanist_declared_primary" == "1",
+        has_used_declaration = "tanist_declaration_used" == "1",
         lacks_compatible_info = "tanist_compatible_info" == "0",
         has_own_changes = "tanist_own_changes" == "1",
         has_majority = "tanist_quorum_reached" == "1",

@@ -10,6 +10,7 @@ use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use std::collections::BTreeMap;
 use tanist_protocol::{CommitPoint, Identity, Promise, Removals, Standing};
+use tanist_recovery::start::Declaration;
 use tanist_recovery::start::{AckFloor, DurableRole};
 use tanist_types::{BootCount, Epoch, GroupId, LogPos, NodeId, ReplId};
 
@@ -66,6 +67,8 @@ pub struct ProcessRecord {
     pub ports: Vec<u16>,
     /// The setup of the last start. The next one finds this state by it, if it has none of those ports.
     pub setup: Option<Setup>,
+    /// Whether `replicaof no one` in the configuration has had its effect.
+    pub declaration: Declaration,
     /// RM6: the node derives its removal keys from this, and never sends it.
     pub secret: Option<u128>,
 }

@@ -21,6 +21,7 @@ use std::fmt::Write;
 use std::str::FromStr;
 use tanist_protocol::CommitPoint;
 use tanist_protocol::{Identity, Partner, Removals};
+use tanist_recovery::start::Declaration;
 use tanist_types::{BootCount, Epoch, LogPos};
 
 const HEADER: &str = "tanist-state 2";
@@ -125,6 +126,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     }
     if let Some(Setup(setup)) = state.process.setup {
         let _ = writeln!(text, "setup {setup}");
+    }
+    if state.process.declaration == Declaration::Used {
+        text.push_str("declaration used\n");
     }
     if let Some(end) = state.files.file_end {
         let _ = writeln!(text, "flushed-end {end}");
@@ -292,6 +296,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             }
             Some(("port", port)) => durable.process.ports.push(parse(("port", port))?),
             Some(("setup", value)) => durable.process.setup = Some(Setup(parse(("setup", value))?)),
+            Some(("declaration", "used")) => durable.process.declaration = Declaration::Used,
             Some(("restore", id)) => durable.restore.last = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("restore-offered", value)) => {
                 durable.restore.last = Some(Restoration::Offered(parse(("restore-offered", value))?))
@@ -521,6 +526,7 @@ mod tests {
                 GroupSetting { serial: 7, value: value.into(), overrides: overrides.map(Into::into) };
             durable.settings.insert(name.into(), setting);
         }
+        durable.process.declaration = Declaration::Used;
         durable.process.setup = Some(Setup(u64::MAX));
         durable.log.unlogged = durable.files.synced.map(UnloggedChanges::Until);
         durable

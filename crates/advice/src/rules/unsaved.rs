@@ -34,7 +34,9 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             );
         }
         for name in state.info.options(false).filter(|name| !is_harmless(name)).filter(|name| {
-            let declares_primary = state.info.is_declared_primary && !node.knows_quorum_commit();
+            let declares_primary = state.info.is_declared_primary
+                && !state.info.has_used_declaration
+                && !node.knows_quorum_commit();
             *name != "replicaof"
                 || declares_primary
                 || case.would_follow_again(node)
@@ -103,6 +105,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             && !node.is_primary
             && !node.knows_quorum_commit()
             && file.declares_primary()
+            && !node.info().is_some_and(|info| info.has_used_declaration)
         {
             let evidence =
                 "it is a replica, but its file has replicaof no one, so it can restart as a second primary";

@@ -83,6 +83,7 @@ impl Node {
             self.repl.expect_writers(now.mono);
         }
         self.repl.track_last_primary(&self.log, outs);
+        self.track_declaration();
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         self.repl.track_copies(now, outs);

@@ -136,12 +136,21 @@ pub(crate) struct Settings {
     pub(crate) syncs_always: bool,
     /// The append-only file can stay without a sync for any time: `appendfsync no`, or `no-appendfsync-on-rewrite yes`.
     pub(crate) skips_syncs: bool,
-    /// The configuration has `replicaof no one`.
-    pub(crate) is_declared_primary: bool,
+    pub(crate) no_one: NoOneLine,
     /// The address in `replicaof` at the start, while this node is a standby.
     pub(crate) standby_of: Option<Address>,
     /// OB4: the configuration was still that of a standby, although the node is promoted.
     pub(crate) has_outdated_directives: bool,
+}
+
+/// The line `replicaof no one` in the configuration of this start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NoOneLine {
+    Absent,
+    /// It overrides the state file.
+    Decides,
+    /// It did that at an earlier start.
+    Leftover,
 }
 
 /// The last numbers that identify requests to the shell.
@@ -224,7 +233,7 @@ impl Repl {
                 is_in_cluster: config.cluster_enabled,
                 syncs_always: config.appendfsync == AppendFsync::Always,
                 skips_syncs: skips_syncs(config),
-                is_declared_primary: false,
+                no_one: NoOneLine::Absent,
                 standby_of: standby::configured_address(config),
                 has_outdated_directives: false,
             },

@@ -91,7 +91,7 @@ impl Repl {
         let may_lead = |it: &Partner| {
             !search.has_answer(&it.address) || self.rival() == Some(&it.address) || search.has_idle_peer()
         };
-        let may_wait = config.has_persistence() && !self.settings.is_declared_primary;
+        let may_wait = config.has_persistence() && self.settings.no_one != super::NoOneLine::Decides;
         may_wait && self.reported_partners(log).iter().any(may_lead)
     }
 

@@ -4,10 +4,12 @@ use super::NewRole;
 use super::shard::OldData;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Membership, Repl, Source};
+use crate::replication::{Membership, NoOneLine, Repl, Source};
 use std::time::Duration;
 use tanist_recovery::Reason;
-use tanist_recovery::start::{Config, Facts, Repair, Role, StoredShard, check_restore, may_start, start};
+use tanist_recovery::start::{
+    Config, Declaration, Facts, Repair, Role, StoredShard, check_restore, may_start, start,
+};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
@@ -27,7 +29,20 @@ impl Node {
 
     /// Records that the configuration has `replicaof no one`. Called before [`Node::start_replication`].
     pub fn declare_primary(&mut self) {
-        self.repl.settings.is_declared_primary = true;
+        self.repl.settings.no_one = NoOneLine::Decides;
+    }
+
+    /// Returns whether the configuration of this start has `replicaof no one`.
+    pub(crate) fn is_declared_primary(&self) -> bool {
+        self.repl.settings.no_one != NoOneLine::Absent
+    }
+
+    /// Records that `replicaof no one` has had its effect, once the node has a role. A start that ends before must not use it up.
+    pub(crate) fn track_declaration(&mut self) {
+        let has_role = !matches!(self.repl.role, crate::replication::Role::Recovering(_));
+        if self.is_declared_primary() && has_role && !self.log.is_starting {
+            self.repl.election.note_declaration(Declaration::Used);
+        }
     }
 
     /// Checks the state file and the configuration before the data is loaded.
@@ -59,6 +74,9 @@ impl Node {
         self.repl.drop_ended_members(&mut self.log, &self.config, &mut self.rng);
         let start = start(self.facts_of_start());
         self.repl.end_loading(&start, &self.log, &self.config);
+        if !self.is_declared_primary() {
+            self.repl.election.note_declaration(Declaration::Unused);
+        }
         self.adopt_stored_setting();
         // A standalone node takes part in no election.
         let level = if start.role == Role::Standalone { LogLevel::Verbose } else { LogLevel::Notice };
@@ -100,7 +118,7 @@ impl Node {
                 .replicaof
                 .as_ref()
                 .map(|at| Address { host: at.host.clone(), port: at.port }),
-            is_declared_primary: self.repl.settings.is_declared_primary,
+            is_declared_primary: self.is_declared_primary(),
             is_standby: self.config.replica_observer,
             is_cluster: self.config.cluster_enabled,
             has_quorum_commit: self.repl.settings.wants_quorum,
@@ -111,6 +129,7 @@ impl Node {
     fn repair(&mut self, repair: Repair, outs: &mut Outputs) {
         match repair {
             Repair::DropRestoreRequest => self.repl.election.drop_restore_request(),
+            Repair::IgnoreDeclaration => self.repl.settings.no_one = NoOneLine::Leftover,
             Repair::ConfineMoves => self.confine_ledger(outs),
             Repair::RenewId => self.identity.node_id = self.repl.election.renew_id(&mut self.rng),
             Repair::DistrustFile => self.repl.election.stop_relying_on_disk(),

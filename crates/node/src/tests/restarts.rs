@@ -245,6 +245,29 @@ fn replicaof_decides_the_role_without_sentinels() {
     assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"]);
 }
 
+#[test]
+fn replicaof_no_one_overrides_the_state_file_once() {
+    let mut c = pair();
+    c.stop(1);
+    c.start_with(1, 2, |node| node.declare_primary());
+    c.advance_ms(3_000);
+    assert_eq!(c.field(1, "role"), "primary");
+    c.run(1, "REPLICAOF h 7000");
+    c.advance_ms(3_000);
+    assert_eq!(c.field(1, "role"), "replica");
+    c.stop(0);
+    for (run, is_declared, role) in [(3, true, "replica"), (4, false, "replica"), (5, true, "primary")] {
+        c.stop(1);
+        c.start_with(1, run, |node| {
+            if is_declared {
+                node.declare_primary()
+            }
+        });
+        c.advance_ms(30_000);
+        assert_eq!(c.field(1, "role"), role, "run {run}");
+    }
+}
+
 /// The configuration was not rewritten after the failover.
 #[test]
 fn restarted_primary_does_not_follow_its_own_replica() {
@@ -593,7 +616,11 @@ fn node_with_a_damaged_state_file_waits_unless_it_is_declared_the_primary() {
         (0..2).for_each(|i| c.stop(i));
         let state = crate::PersistentState::after_loss(&mut tanist_types::Rng::from_seed(9));
         c.members[0].states = vec![crate::encode_state(&state)];
-        c.start_with(0, 2, |node| node.repl.settings.is_declared_primary = is_declared);
+        c.start_with(0, 2, |node| {
+            if is_declared {
+                node.declare_primary()
+            }
+        });
         c.advance_times(10, 1_000);
         assert_eq!(c.field(0, "role"), role);
     }

@@ -60,6 +60,17 @@ pub struct Stored {
     pub is_removed: bool,
     /// A restore has begun, and too few of the former members have copied its data.
     pub awaits_copies: bool,
+    pub declaration: Declaration,
+}
+
+/// The use of a line `replicaof no one`, which overrides the state file only once.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Declaration {
+    /// The last start had no such line, or the node has not had a role since that line was added.
+    #[default]
+    Unused,
+    /// The node has had a role since, and each start has had the line.
+    Used,
 }
 
 /// The configuration.

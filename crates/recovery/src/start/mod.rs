@@ -14,7 +14,9 @@ mod repairs;
 mod role;
 pub mod standing;
 
-pub use facts::{AckFloor, Config, DurableRole, Facts, Files, Listed, LoadedLog, Shard, Stored, StoredShard};
+pub use facts::{
+    AckFloor, Config, Declaration, DurableRole, Facts, Files, Listed, LoadedLog, Shard, Stored, StoredShard,
+};
 pub use latest::{Evidence, LaterSnapshot, Latest, latest_file};
 pub use loading::{Loading, Refusal, before_loading, check_restore, may_start};
 pub use repairs::Repair;

@@ -2,7 +2,7 @@
 //!
 //! A rule also changes the facts as its repair will change the node, so that later rules and the choice of the role see that.
 
-use super::{AckFloor, DurableRole, Facts, Files, Listed, StoredShard};
+use super::{AckFloor, Declaration, DurableRole, Facts, Files, Listed, StoredShard};
 use crate::reason::reasons;
 use tanist_protocol::Standing;
 use tanist_types::LogPos;
@@ -12,6 +12,8 @@ reasons! {
     Repair {
         DropRestoreRequest: "nothing is restored: the data files have changed since 'tanist restore'"
             => "To restore these ones, run it again.",
+        IgnoreDeclaration: "'replicaof no one' was in the configuration at an earlier start, so the state file decides the role"
+            => "Remove that line.",
         ConfineMoves: "the data files are from before the last restore, so the map overrides their record of moved slots",
         RenewId: "the data files are not from this node's group, so it joins that group as a new node"
             => "To make them the data of the group, see 'tanist restore --help'.",
@@ -32,6 +34,7 @@ reasons! {
 
 pub(super) const RULES: &[fn(&mut Facts) -> Option<Repair>] = &[
     drop_request_for_other_files,
+    ignore_used_declaration,
     confine_moves_before_restore,
     renew_id_for_foreign_files,
     vote_after_clean_shutdown,
@@ -48,6 +51,14 @@ pub(super) const RULES: &[fn(&mut Facts) -> Option<Repair>] = &[
 /// B6: an operator runs `tanist restore`, and then puts other files in place. Those would replace the data of the whole group.
 fn drop_request_for_other_files(facts: &mut Facts) -> Option<Repair> {
     (facts.stored.has_restore_request && !facts.log.is_to_be_restored).then_some(Repair::DropRestoreRequest)
+}
+
+/// An operator promotes a node with `replicaof no one`, and the line stays. Months later the node is an outdated replica, and
+/// starts while the others are down. It would accept writes with its old data.
+fn ignore_used_declaration(facts: &mut Facts) -> Option<Repair> {
+    let is_leftover = facts.stored.declaration == Declaration::Used && facts.stored.has_dependents();
+    (is_leftover && std::mem::take(&mut facts.config.is_declared_primary))
+        .then_some(Repair::IgnoreDeclaration)
 }
 
 /// HO10: a backup records slots as released that this node owns again. After the restore and a crash the node loads it once more,

@@ -93,6 +93,7 @@ fn set_stored(stored: &mut Stored, name: &str, value: &str) {
         "blank" => stored.standing = Standing::Blank,
         "behind" => stored.standing = Standing::Behind,
         "removed" => stored.is_removed = true,
+        "declared" => stored.declaration = tanist_recovery::start::Declaration::Used,
         "restore-requested" => stored.has_restore_request = true,
         "awaits-copies" => stored.awaits_copies = true,
         _ => panic!("unknown word {name}"),

@@ -9,7 +9,7 @@ use crate::lineage::Lineage;
 use crate::members::Members;
 use crate::persistent::{GroupSetting, LogRecord, Store};
 use std::collections::BTreeMap;
-use tanist_recovery::start::{Listed, Start, Stored, before_loading, standing};
+use tanist_recovery::start::{Declaration, Listed, Start, Stored, before_loading, standing};
 use tanist_types::{Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
 /// Maximum number of ports in the state.
@@ -71,6 +71,7 @@ impl PersistentState {
             has_restore_request: matches!(self.restore.last, Some(Restoration::Requested(_))),
             is_removed: self.contacts.removals == crate::RemovalRecord::Own,
             awaits_copies: self.restore.former_members.is_some(),
+            declaration: self.process.declaration,
         }
     }
 
@@ -148,6 +149,11 @@ impl ElectionState {
         if self.closed_floor.take().is_some() {
             self.standalone_until = self.store.rewrite();
         }
+    }
+
+    /// Records whether `replicaof no one` has had its effect.
+    pub fn note_declaration(&mut self, declaration: Declaration) {
+        self.store.set(|state| &mut state.process.declaration, declaration);
     }
 
     /// Records the ports on which the process listens; zero stands for none.

@@ -5,6 +5,7 @@ use crate::log::file::Stage;
 use crate::replication::FullSync;
 use crate::snapshot::Progress;
 use std::time::Duration;
+use tanist_recovery::start::Declaration;
 
 pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     let node = from.node;
@@ -70,8 +71,9 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     }
     f.flag("tanist_files_reconfigured", node.at_start.has_other_files(&node.config));
     f.put("tanist_start_options", node.at_start.options(&node.config));
-    if node.repl.settings.is_declared_primary {
+    if node.is_declared_primary() {
         f.flag("tanist_declared_primary", true);
+        f.flag("tanist_declaration_used", node.persistent_state().process.declaration == Declaration::Used);
     }
     if let Some(dir) = &node.config.lists.dir_option {
         f.put("tanist_start_dir", dir);

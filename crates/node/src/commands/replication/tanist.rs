@@ -324,7 +324,7 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
     if has_expired && promised.leader.is_none() {
         request.epoch = request.epoch.max(promised.epoch);
     }
-    let is_declared = ctx.node.repl.settings.is_declared_primary && !ctx.node.log.has_members();
+    let is_declared = ctx.node.is_declared_primary() && !ctx.node.log.has_members();
     let election = &mut ctx.node.repl.election;
     let result =
         if is_declared { election.follow_if_declared(&request, id) } else { election.follow(&request, id) };

@@ -120,7 +120,7 @@ impl Repl {
         let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
         let hellos = self.named_in_hellos(clients, now.mono);
         let resumes = self.may_lead_unelected(log);
-        let is_fenced = !self.election.may_resume() && !self.settings.is_declared_primary;
+        let is_fenced = !self.election.may_resume() && self.settings.no_one != super::NoOneLine::Decides;
         let may_be_replaced = self.may_be_replaced_by_partner(log, config);
         let search = self.role.search_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
