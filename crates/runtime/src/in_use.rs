@@ -9,12 +9,13 @@ use crate::durable::directory_of;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Marks a file as in use until it is dropped or the process ends.
 #[derive(Debug)]
 pub struct InUse {
-    _directory: File,
+    directory: File,
+    path: PathBuf,
 }
 
 impl InUse {
@@ -23,7 +24,14 @@ impl InUse {
     pub fn mark(path: &Path) -> Option<InUse> {
         let directory = File::open(directory_of(path)).ok()?;
         control(&directory, path, libc::F_OFD_SETLK, libc::F_RDLCK)?;
-        Some(InUse { _directory: directory })
+        Some(InUse { directory, path: path.to_owned() })
+    }
+
+    /// Returns whether the file has another mark than this one.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        control(&self.directory, &self.path, libc::F_OFD_GETLK, libc::F_WRLCK)
+            .is_some_and(|kind| kind != libc::F_UNLCK)
     }
 
     /// Returns whether a process has marked `path`.

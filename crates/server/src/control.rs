@@ -5,6 +5,7 @@
 
 use crate::accept::{self, Listener};
 use crate::defrag::Defragmenter;
+use crate::disk::DiskRequest;
 use crate::host::HostInfoCollector;
 use crate::shared_node::SharedNode;
 use crate::start::reserved_files;
@@ -19,6 +20,7 @@ use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::oom::OomScore;
 use tanist_runtime::{KernelTimer, http, limits, listen, log, tls};
+use tanist_storage::Job;
 use tanist_text::lossless;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
@@ -165,6 +167,8 @@ pub(crate) async fn run(
                 Some(Change::Follow(config)) => {
                     follow(&log, &config, &current);
                     shared.files().mark_snapshot(&config);
+                    let snapshot = Job::NoteSnapshot(shared.settings().snapshot_file());
+                    shared.disk().send(DiskRequest::Job(snapshot));
                     if std::mem::replace(&mut io_threads, config.io_threads) != config.io_threads {
                         tracing::warn!("io-threads {} takes effect at the next start", config.io_threads);
                     }

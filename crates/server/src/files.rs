@@ -230,6 +230,11 @@ impl Host for FileThread<'_> {
         self.shared.disk().send(DiskRequest::Job(job));
     }
 
+    fn shares_snapshot(&self) -> bool {
+        let mark = self.shared.files().snapshot.lock().unwrap_or_else(PoisonError::into_inner);
+        mark.as_ref().is_some_and(InUse::is_shared)
+    }
+
     fn now(&self) -> Mono {
         self.shared.clock().mono()
     }

@@ -1,6 +1,7 @@
 //! Work on large files, which must not delay the syncs of the append-only file: saving snapshots, loading one for
 //! `DEBUG RELOAD`, setting data aside, and deleting files. The jobs run in their order on one thread.
 
+use crate::foreign_snapshot::KnownSnapshot;
 use crate::set_aside::Writer;
 use crate::start::feed_snapshot;
 use crate::{AppendOnlyFiles, Host, create_directory};
@@ -15,6 +16,8 @@ const SYNC_EVERY: usize = 4 << 20;
 /// A job for the thread.
 #[derive(Debug)]
 pub enum Job {
+    /// Record the snapshot file at this path, unless that was its path before.
+    NoteSnapshot(PathBuf),
     /// Begin a snapshot that is to replace the snapshot file at this path.
     SaveSnapshot(PathBuf),
     /// Begin a snapshot that is to become the base file at this path.
@@ -59,6 +62,9 @@ impl Job {
 /// The state of the thread: the files that are being written.
 pub struct Jobs<F: FileSystem> {
     save: Option<io::Result<Save<F>>>,
+    /// The snapshot file that `save` is to replace; `None` for a base file.
+    replaced: Option<PathBuf>,
+    snapshot: KnownSnapshot,
     set_aside: Writer<F>,
 }
 
@@ -71,7 +77,7 @@ pub(crate) struct Save<F: FileSystem> {
 
 impl<F: FileSystem> Default for Jobs<F> {
     fn default() -> Self {
-        Jobs { save: None, set_aside: Writer::default() }
+        Jobs { save: None, replaced: None, snapshot: KnownSnapshot::default(), set_aside: Writer::default() }
     }
 }
 
@@ -80,8 +86,11 @@ impl<F: FileSystem> Jobs<F> {
     pub async fn run(&mut self, host: &impl Host<Fs = F>, job: Job) {
         let fs = host.fs();
         match job {
+            Job::NoteSnapshot(path) if self.snapshot.is_at(fs, &path) => {}
+            Job::NoteSnapshot(path) => self.snapshot.note(fs, &path).await,
             Job::SaveSnapshot(path) => {
                 self.cancel(fs).await;
+                self.replaced = Some(fs.absolute(&path));
                 self.save =
                     Some(Save::begin(fs, &path, |path| temporary_snapshot(fs, path), Access::Public).await);
             }
@@ -100,7 +109,13 @@ impl<F: FileSystem> Jobs<F> {
                 host.report(Input::SaveWritten(result.map_err(|error| describe(&error))));
             }
             Job::SaveCancel => self.cancel(fs).await,
-            Job::Reload(path) => host.report(Input::SnapshotLoaded(reload(host, &path).await)),
+            Job::Reload(path) => {
+                let result = reload(host, &path).await;
+                if result.is_ok() {
+                    self.snapshot.note(fs, &path).await;
+                }
+                host.report(Input::SnapshotLoaded(result));
+            }
             Job::SetAside(task) => self.set_aside.run(host, task).await,
             Job::Delete(paths) => {
                 for path in paths {
@@ -112,6 +127,7 @@ impl<F: FileSystem> Jobs<F> {
     }
 
     async fn cancel(&mut self, fs: &F) {
+        self.replaced = None;
         if let Some(Ok(save)) = self.save.take() {
             save.file.discard(fs).await;
         }
@@ -126,10 +142,18 @@ impl<F: FileSystem> Jobs<F> {
             self.save = Some(Ok(save));
             return Ok(());
         }
+        let replaced = self.replaced.take().filter(|_| written.is_ok());
+        if let Some(path) = &replaced {
+            self.snapshot.keep_other(host, path).await;
+        }
         // The save may have been cancelled during the last sync.
         let is_awaited = host.with_node(|node, _, _| node.awaits_snapshot());
         let written = written.and(if is_awaited { Ok(()) } else { Err(io::Error::other("cancelled")) });
-        save.file.commit(fs, written).await
+        let result = save.file.commit(fs, written).await;
+        if let Some(path) = &replaced {
+            self.snapshot.note(fs, path).await;
+        }
+        result
     }
 }
 

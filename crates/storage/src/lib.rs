@@ -13,6 +13,7 @@
 
 #![forbid(unsafe_code)]
 
+mod foreign_snapshot;
 mod jobs;
 mod log_files;
 pub mod set_aside;
@@ -53,6 +54,11 @@ pub trait Host {
     fn now(&self) -> Mono;
     /// Lets others use the node, for at least this long.
     async fn pause(&self, time: Duration);
+
+    /// Returns whether another running node saves its snapshots to the same file.
+    fn shares_snapshot(&self) -> bool {
+        false
+    }
 
     /// Passes an input to the node.
     fn report(&self, input: Input) {

@@ -426,6 +426,50 @@ fn snapshot_of_another_history_is_kept_once_whatever_its_times() {
     assert_eq!(fs::read(server.dir.join("dump.rdb.not-loaded-1")).unwrap(), backup);
 }
 
+/// Returns the contents of the snapshots that a server has set aside.
+fn snapshots_set_aside(server: &Server) -> Vec<Vec<u8>> {
+    let files =
+        fs::read_dir(server.dir.join("set-aside")).into_iter().flatten().map(|file| file.unwrap().path());
+    files
+        .filter(|file| file.extension().is_some_and(|it| it == "rdb"))
+        .map(|file| fs::read(file).unwrap())
+        .collect()
+}
+
+#[test]
+fn backup_that_is_copied_over_the_snapshot_of_a_running_node_is_kept() {
+    let backup = include_bytes!("../../../rdb/tests/snapshots/valkey-9.1.2.snapshot");
+    let saves = ["SET k v", "SAVE", "SET k w", "SAVE"];
+    for before in [&[][..], &saves, &["CONFIG SET dbfilename other.rdb", "SAVE"]] {
+        let mut server =
+            Server::start("copied-backup", &["--save", "3600 1", "--enable-protected-configs", "yes"]);
+        let mut client = server.connect();
+        before.iter().for_each(|command| assert_eq!(client.command(command), "OK"));
+        // The jobs of the start come before that of a base file.
+        client.command("BGREWRITEAOF");
+        wait_until("the rewrite", || {
+            client.command("INFO persistence").contains("aof_rewrite_in_progress:0")
+        });
+        assert!(snapshots_set_aside(&server).is_empty());
+        fs::write(server.dir.join(if before.len() == 2 { "other.rdb" } else { "dump.rdb" }), backup).unwrap();
+        server = restart(server, &["--save", "3600 1"], |_| {});
+        assert_eq!(server.connect().command("SAVE"), "OK");
+        assert_eq!(snapshots_set_aside(&server), [backup], "{before:?}");
+    }
+}
+
+#[test]
+fn servers_that_share_a_snapshot_file_set_none_aside() {
+    let first = Server::start("shared-snapshot", &[]);
+    let own = directory("shared-snapshot-2");
+    let args = ["--dir", path(&first.dir), "--logfile", &format!("{}/log", path(&own))];
+    let second = Server::start_in(own.clone(), &args);
+    for (server, command) in [(&first, "SET a 1"), (&second, "SET b 2"), (&first, "SET c 3")] {
+        assert_eq!([command, "SAVE"].map(|command| server.connect().command(command)), ["OK"; 2]);
+    }
+    assert!(snapshots_set_aside(&first).is_empty());
+}
+
 #[test]
 fn own_snapshots_are_not_kept_at_restarts() {
     const SAVING: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];

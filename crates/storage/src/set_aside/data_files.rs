@@ -6,18 +6,17 @@ use crate::{Host, create_directory, existing_files};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_aof::begins_with_snapshot;
-use tanist_config::ServerConfig;
 use tanist_durable::{Access, FileSystem, Mode, describe, if_found, replace};
 use tanist_node::{DataFiles, Location, SetAsideKind};
 use tanist_text::lossless;
 use tanist_types::UnixMs;
 
 /// Keeps the files, and logs the result. They share their time, and their tags number them in the order of loading.
-pub(super) async fn keep(host: &impl Host, files: DataFiles, note: &str) {
+pub(super) async fn keep(host: &impl Host, paths: io::Result<Vec<PathBuf>>, note: &str) {
     let (config, now) = host.with_node(|node, now, _| (node.config().clone(), now.wall()));
     let (fs, dir) = (host.fs(), directory(host.fs(), &config));
     let keep_all = async {
-        for (tag, path) in (1..).zip(paths(fs, &config, files).await?) {
+        for (tag, path) in (1..).zip(paths?) {
             if let Some(kept) = keep_file(fs, &path, &dir, (now, tag), note).await? {
                 tracing::warn!(
                     "{} has data that may have no other copy, and is set aside as {}. To see it, run 'tanist set-aside \
@@ -37,7 +36,8 @@ pub(super) async fn keep(host: &impl Host, files: DataFiles, note: &str) {
     }
 }
 
-async fn paths(fs: &impl FileSystem, config: &ServerConfig, files: DataFiles) -> io::Result<Vec<PathBuf>> {
+pub(super) async fn paths(host: &impl Host, files: DataFiles) -> io::Result<Vec<PathBuf>> {
+    let (fs, config) = (host.fs(), &host.with_node(|node, _, _| node.config().clone()));
     if files == DataFiles::Snapshot {
         return Ok(vec![lossless::path(&config.dbfilename)]);
     }

@@ -47,7 +47,7 @@ impl<F: FileSystem> Writer<F> {
             }
             SetAsideTask::Cancel => self.cancel(host.fs()).await,
             SetAsideTask::KeepFiles { files, note } => {
-                data_files::keep(host, files, &note).await;
+                data_files::keep(host, data_files::paths(host, files).await, &note).await;
                 review(host).await;
             }
             SetAsideTask::Review => review(host).await,
@@ -125,6 +125,12 @@ impl<F: FileSystem> OpenFile<F> {
         }
         Ok(name.path(dir).display().to_string())
     }
+}
+
+/// Keeps the snapshot file at `path`, which is about to be replaced.
+pub(crate) async fn keep_snapshot(host: &impl Host, path: &Path, note: &str) {
+    data_files::keep(host, Ok(vec![path.to_owned()]), note).await;
+    review(host).await;
 }
 
 fn directory(fs: &impl FileSystem, config: &ServerConfig) -> PathBuf {

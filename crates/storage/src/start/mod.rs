@@ -23,8 +23,8 @@ pub use skipped_snapshot::SkippedSnapshot;
 pub(crate) use snapshot::{copy_or_link, feed_snapshot};
 pub use tanist_recovery::start::Latest;
 
-use crate::Host;
 use crate::log_files::{create, write_manifest};
+use crate::{Host, Job};
 use std::io;
 use std::path::Path;
 use tanist_aof::FIRST_LINE;
@@ -39,6 +39,7 @@ use tanist_types::Mono;
 /// The text for the log, when a file cannot be read or is damaged. The node must not serve then.
 pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
+    host.submit(Job::NoteSnapshot(lossless::path(&config.dir).join(lossless::path(&config.dbfilename))));
     let location = Location::of(&config);
     let unusable = |error| unusable(&location.dir, &error);
     let mut found;
