@@ -298,7 +298,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-bin -d 
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l json -d 'Print the report as JSON'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'With --dir: also cause a fault that deletes the group\'s own data, such as an outage without append-only files'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'Also run a drill that evicts or deletes the group\'s own data, such as an outage without append-only files'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxy -d 'Let as many clients again write through tanist proxy, and report their errors and duplicates'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'

@@ -389,7 +389,7 @@ _arguments "${_arguments_options[@]}" : \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--json[Print the report as JSON]' \
-'--accept-loss[With --dir\: also cause a fault that deletes the group'\''s own data, such as an outage without append-only files]' \
+'--accept-loss[Also run a drill that evicts or deletes the group'\''s own data, such as an outage without append-only files]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
 '(-u --node --sentinel --cluster)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \

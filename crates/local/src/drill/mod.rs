@@ -1,6 +1,7 @@
 //! Failover drills: clients write, a fault is injected, and a report shows what was lost and whether that was allowed.
 
 pub mod durability;
+pub mod eviction;
 pub mod existing;
 pub mod faults;
 pub mod full_disk;

@@ -20,7 +20,7 @@ use tanist_client::Account;
 use tanist_local::clients::writers::Load;
 use tanist_local::drill::existing::{Running, replace_primary};
 use tanist_local::drill::report::{Report, Run};
-use tanist_local::drill::{Fault, Options, PHASES, own_data, run, stopped};
+use tanist_local::drill::{Fault, Options, PHASES, eviction, own_data, run, stopped};
 use tanist_local::group::temporary::{abandon_on_stop, version};
 use tanist_local::group::{LocalGroup, view};
 
@@ -47,8 +47,8 @@ pub(crate) struct Drill {
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
-    /// With --dir: also cause a fault that deletes the group's own data, such as an outage without append-only files
-    #[arg(long, requires = "dir")]
+    /// Also run a drill that evicts or deletes the group's own data, such as an outage without append-only files
+    #[arg(long)]
     accept_loss: bool,
     /// Number of clients that write
     #[arg(long, default_value_t = 8, value_parser = at_least_one)]
@@ -192,10 +192,13 @@ impl Drill {
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
         group.wait_agreement(self.patience, check_stopped)?;
         own_data::require_majority(&group.layout, self.fault)?;
+        let mut options = self.options(stop);
         if !self.accept_loss {
-            own_data::require_safe(&group.layout, &self.options(stop))?;
+            own_data::require_safe(&group.layout, &options)?;
+            let nodes = group.layout.nodes().map(|node| Ok(group.layout.login(node)?.describe()?));
+            eviction::prevent(&mut options, &nodes.collect::<Result<Vec<_>>>()?)?;
         }
-        let run = run(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
+        let run = run(&mut group, &options, &mut |phase| show(bar, phase))?;
         Ok((run, version(&group.layout)))
     }
 
@@ -206,7 +209,14 @@ impl Drill {
         bar: &ProgressBar,
         stop: &Arc<AtomicBool>,
     ) -> Result<(Run, String)> {
-        let run = replace_primary(running, &self.options(stop), &mut |phase| show(bar, phase))?;
+        let mut options = self.options(stop);
+        if !self.accept_loss {
+            // The drill itself refuses a group with a node that is down.
+            let nodes = running.state()?.nodes.into_iter();
+            let nodes = nodes.filter_map(|node| account.connect(&node.address).ok()?.describe().ok());
+            eviction::prevent(&mut options, &Vec::from_iter(nodes))?;
+        }
+        let run = replace_primary(running, &options, &mut |phase| show(bar, phase))?;
         let mut primary = account.connect(&run.to)?;
         Ok((run, view::version(&primary.process()?)))
     }

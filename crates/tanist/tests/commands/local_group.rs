@@ -528,6 +528,29 @@ fn drill_keeps_the_data_and_backups_of_a_running_group() {
 }
 
 #[test]
+fn drill_evicts_no_key_of_a_running_group() {
+    let dir = GroupDir::started("drill-evicts", &["--directive", "maxmemory-policy allkeys-lru"]);
+    let sentinel = format!("127.0.0.1:{}", dir.sentinel_port);
+    let drill =
+        |args: &[&str]| command().args(["drill", "planned", "--warm-up", "0"]).args(args).output().unwrap();
+    let leave_free = |bytes: u64| {
+        let mut primary = connect_to_primary(&dir);
+        let limit = primary.describe().unwrap().used_memory + bytes;
+        primary.request(&["CONFIG", "SET", "maxmemory", &limit.to_string()]).unwrap();
+    };
+    connect_to_primary(&dir).call(&["SET", "mine", "1"]).unwrap();
+    leave_free(500_000);
+    for target in [["--dir", dir.arg()], ["--sentinel", &sentinel]] {
+        let refused = drill(&target);
+        assert!(!refused.status.success() && text(&refused).contains("could evict"), "{}", text(&refused));
+    }
+    leave_free(20_000_000);
+    let slowed = drill(&["--sentinel", &sentinel]);
+    assert!(slowed.status.success() && text(&slowed).contains("writes at most"), "{}", text(&slowed));
+    assert_eq!(connect_to_primary(&dir).call(&["GET", "mine"]).unwrap(), Reply::Bulk(b"1".to_vec()));
+}
+
+#[test]
 fn drill_shows_why_writes_are_refused() {
     let dir = directory("drill-refused");
     let mut command = drill_in(&dir, &["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]);
