@@ -219,3 +219,18 @@ def test_redis_replica_follows_a_log_with_a_removal(site):
     c.start()
     wait("the removed node to stop", lambda: has_stopped(c))
     prevented([agree([a, b], sentinels), b], sentinels, early, later)
+
+
+def test_witnesses_stay_while_a_node_is_away(site):
+    (a, b), sentinels, early = site.group(size=2, quorum_commit=True)
+    wait("the witnesses", lambda: all(node.field("tanist_quorum_witnesses") == "3" for node in (a, b)))
+    crash(b)
+    later = write(a, "later")
+    sentinels[0].restart()
+    for sentinel in sentinels:
+        assert "`SENTINEL REMOVE mymaster FORCE`" in sentinel.call("SENTINEL", "REMOVE", "mymaster")
+    sentinels[2].order("SENTINEL REMOVE mymaster FORCE")
+    third = write(a, "third")
+    b.start()
+    prevented([a, b], sentinels[:2], early, later, third)
+    sentinels[0].insist("SENTINEL", "REMOVE", "mymaster")

@@ -546,6 +546,7 @@ ELSEWHERE = [
     ("tanist cluster move", "crates/tanist/tests/commands/shards.rs", "fn restore_keeps_the_slots_that_its_backup_lacks"),
     ("redis-cli --cluster fix", "tests/compat/test_cluster_operators.py", 'cli("fix"'),
     ("redis-cli --rdb", "tests/interop/src/cases/mod.rs", "tools::rdb"),
+    ("SENTINEL REMOVE {} FORCE", "tests/losses/test_removals.py", "SENTINEL REMOVE mymaster FORCE"),
     ("SENTINEL REMOVE", "tests/advice/test_doctor.py", "SENTINEL REMOVE g"),
     ("redis-cli --cluster add-node", "tests/compat/test_cluster_operators.py", 'cli("add-node"'),
     ("CONFIG SET appendonly yes", "tests/advice/test_doctor.py", 'setting("snapshots-only"'),

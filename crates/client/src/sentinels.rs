@@ -91,6 +91,17 @@ pub fn nodes(sentinel: &mut Client, group: &Monitored) -> io::Result<Vec<Endpoin
     Ok([vec![group.primary.address.clone()], addresses(sentinel, "REPLICAS", &group.name)?].concat())
 }
 
+/// Makes a sentinel stop monitoring a group, even if it is a witness that the group needs.
+pub fn remove(sentinel: &mut Client, name: &str) -> io::Result<Value> {
+    match sentinel.request(&["SENTINEL", "REMOVE", name]) {
+        // Other sentinels do not have that option.
+        Err(error) if error.to_string().contains(tanist_protocol::NEEDED_WITNESS) => {
+            sentinel.request(&["SENTINEL", "REMOVE", name, "FORCE"])
+        }
+        reply => reply,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -73,3 +73,6 @@ pub const MAX_GROUP_NAME: usize = 255;
 /// If a sentinel has this user without a password, clients may run its commands without logging in. Any client could log in as
 /// that user, so this grants nothing new; it serves libraries that send sentinels no credentials.
 pub const ANONYMOUS_USER: &str = "tanist-anonymous";
+
+/// The beginning of the reply with which a sentinel refuses `SENTINEL REMOVE` without `FORCE`.
+pub const NEEDED_WITNESS: &str = "ERR This sentinel is a witness while a data node is away";

@@ -12,7 +12,7 @@ use crate::links::Awaiting;
 use crate::{PersistId, Sentinel, timing};
 use tanist_protocol::{Promise, Refusal, Request, WitnessCall, WitnessFence, WitnessRecord};
 use tanist_resp::{Reply, Value};
-use tanist_types::{LogEnd, WitnessId};
+use tanist_types::{LogEnd, NodeId, WitnessId};
 
 /// The record for one group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -82,6 +82,21 @@ impl Sentinel {
             n.witness_reported = self.now.mono;
             self.request(&mut n.cmd, &Request::Witness(name, record), Awaiting::Witness(record.id));
         }
+    }
+
+    /// Returns whether the group may rely on the record of this sentinel for its majority: it is listed as a witness, and a
+    /// member is down or not in sync.
+    pub(crate) fn is_needed_as_witness(&self, g: &Group) -> bool {
+        let Some(witness) = self.witnesses.get(&g.name) else { return false };
+        let of_any_node = || g.nodes.values().find_map(|n| n.last_status());
+        let Some(status) = g.primary().last_status().or_else(of_any_node) else { return true };
+        let replies = |id: &NodeId| {
+            g.nodes
+                .values()
+                .any(|n| n.is_reachable() && n.status_of_run().is_some_and(|its| its.node_id == *id))
+        };
+        let is_whole = status.dropped.is_none() && status.members.iter().flatten().all(replies);
+        status.witnesses.contains(&witness.record.id) && !is_whole
     }
 
     /// Repeats the report to the primary, which otherwise takes this witness for absent.

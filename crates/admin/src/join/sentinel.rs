@@ -91,10 +91,10 @@ impl LocalSentinel {
             let is_mistyped =
                 name == plan.name && group.is_unconfirmed() && !members::has_primary(&group, &plan.primary);
             if is_example || is_mistyped || name == plan.name && plan.replaces_own_group {
-                own.client.request(&["SENTINEL", "REMOVE", name])?;
+                sentinels::remove(&mut own.client, name)?;
                 example = group.settings;
             } else if name != plan.name && is_former_group(&mut own.client, &group, plan, &self.others)? {
-                own.client.request(&["SENTINEL", "REMOVE", name])?;
+                sentinels::remove(&mut own.client, name)?;
                 print_result(format_args!(
                     "the sentinel of this host no longer monitors its former group {name}"
                 ))?;
@@ -224,7 +224,8 @@ impl Started {
         let id = self.client.request(&["SENTINEL", "MYID"])?.as_str().unwrap_or_default().to_owned();
         if all.contains(&id) {
             // This host was removed. The others may accept its sentinel once that has lost its old list of the group.
-            self.client.call(&["SENTINEL", "REMOVE", name])?;
+            // It may have none. The next commands report a broken connection.
+            let _ = sentinels::remove(&mut self.client, name);
             all = all.without(&id);
             for other in &mut members {
                 let description = other.group(name).cloned().unwrap_or_default();

@@ -98,7 +98,7 @@ impl Local {
 
     /// Makes the sentinel forget a group.
     pub(super) fn remove(&mut self, group: &str) -> Result<()> {
-        match self.client.request(&["SENTINEL", "REMOVE", group]) {
+        match sentinels::remove(&mut self.client, group) {
             // The change is in effect nevertheless.
             Err(e) if e.to_string().contains("Failed to save config") => print_stderr(format_args!(
                 "warning: the sentinel cannot write its configuration file. Delete the lines of {group} there before it \

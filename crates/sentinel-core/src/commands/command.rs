@@ -97,6 +97,7 @@ fn usage(command: &str, sub: &str) -> &'static str {
         ("SENTINEL", "set") => " <primary-name> <option> <value> [<option> <value> ...]",
         ("SENTINEL", "config") => " SET|GET <param> [value] ...",
         ("SENTINEL", "debug") => " [<param> <value> ...]",
+        ("SENTINEL", "remove") => " <primary-name> [FORCE]",
         ("SENTINEL", "reset") => " <pattern>",
         ("SENTINEL", "is-master-down-by-addr" | "is-primary-down-by-addr") => {
             " <ip> <port> <current-epoch> <runid>"

@@ -5,6 +5,7 @@ use crate::failover::Abort;
 use crate::group::{DataNode, Group, GroupIx, NodeIx, Peer, PeerIx};
 use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, conf};
+use tanist_protocol::NEEDED_WITNESS;
 use tanist_protocol::{DownReply, DownRequest};
 use tanist_resp::Reply;
 use tanist_text::glob;
@@ -147,7 +148,19 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        self.remove_group(self.named(call)?.id);
+        let is_forced = call.args.len() == 4 && call.word(3) == "force";
+        if call.args.len() > 3 && !is_forced {
+            return Err(super::wrong_arity("sentinel|remove"));
+        }
+        let g = self.named(call)?;
+        if !is_forced && self.is_needed_as_witness(g) {
+            return Err(format!(
+                "{NEEDED_WITNESS}, and its group could lose the majority. Wait until both nodes are in sync. If the group is \
+                 no longer used, send `SENTINEL REMOVE {} FORCE`",
+                g.name
+            ));
+        }
+        self.remove_group(g.id);
         r.ok();
         Ok(Done::Saving)
     }

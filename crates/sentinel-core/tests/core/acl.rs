@@ -332,7 +332,8 @@ fn commands_have_the_flags_and_categories_of_valkey() {
     }
     assert!(ours.len() > 60, "{}", ours.len());
     for (theirs, ours) in ours {
-        assert_eq!(ours, theirs);
+        // Ours has an option.
+        assert_eq!(ours, theirs.replace("sentinel|remove 3", "sentinel|remove -3"));
     }
 }
 

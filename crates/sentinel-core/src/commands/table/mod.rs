@@ -205,7 +205,7 @@ pub(crate) const TABLE: &[Spec] = &[
             ),
             sub("primaries", 2, "Returns a list of primaries.", Sentinel::cmd_masters),
             sub("primary", 3, "Returns the state of a primary.", Sentinel::cmd_master),
-            sub("remove", 3, "Stops monitoring a group.", Sentinel::cmd_remove),
+            sub("remove", -3, "Stops monitoring a group.", Sentinel::cmd_remove),
             sub("renew", 3, "Opens an epoch that excluded sentinels cannot reach.", Sentinel::cmd_renew),
             sub("replicas", 3, "Returns a list of replicas.", Sentinel::cmd_replicas),
             sub("reset", 3, "Forgets replicas and sentinels of groups.", Sentinel::cmd_sentinel_reset),
