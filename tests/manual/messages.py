@@ -197,10 +197,10 @@ CASES = [
     ),
     Remedy(
         "tanist up --detach --shards 2",
-        "redis-cli CLUSTER FORGET $(redis-cli -p 6379 CLUSTER MYID)",
+        "redis-cli -p 6381 CLUSTER FORGET $(redis-cli -p 6381 CLUSTER MYID)",
         ["CLUSTER FORGET"],
         "eventually prints cluster_known_nodes:3 redis-cli -p 6382 CLUSTER INFO",
-        fill={"FORGET": "FORGET $(redis-cli CLUSTER MYID)"},
+        fill={"FORGET": "FORGET $(redis-cli -p 6381 CLUSTER MYID)"},
         client="redis-cli -p 6380",
     ),
     Remedy(

@@ -8,7 +8,10 @@ use crate::record::{Record, Version};
 use crate::settings::MIN_LINK_TIMEOUT;
 use crate::shard::Lead;
 use tanist_sentinel_core::Urgency;
-use tanist_types::{ConfigEpoch, HashSlot, Id, NodeId, Now};
+use tanist_types::{ConfigEpoch, HashSlot, Id, Mono, NodeId, Now};
+
+/// A primary that owes a reply for this long may be forgotten.
+const REPLY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Why a change is refused. Tools compare some of these texts with those of Redis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -30,6 +33,10 @@ pub enum Refusal {
     TooManyNodes,
     #[error("Can't forget my master!")]
     OwnPrimary,
+    #[error(
+        "The node {0} is a running primary, and its slots would go down. Move them to another node, or stop it first"
+    )]
+    RunningPrimary(NodeId),
     #[error("Can't replicate myself")]
     ReplicaOfItself,
     #[error("I can only replicate a master, not a replica.")]
@@ -157,12 +164,38 @@ impl Cluster {
         match self.map.record(node) {
             Some(_) if node == self.map.own.id => return Err(Refusal::OwnId),
             Some(_) if node == self.map.own.lead.node => return Err(Refusal::OwnPrimary),
+            Some(_) if self.serves_slots(node, now) => return Err(Refusal::RunningPrimary(node)),
             Some(_) => self.set_ban(node, ban.toggled(), now),
             // Tools send the command to all nodes, and the first one has passed it on.
             None if ban.is_active() => {}
             None => return Err(Refusal::UnknownNode(node)),
         }
         Ok(())
+    }
+
+    /// Pings a node that [`Cluster::forget`] would refuse, because it may have stopped since its last reply. Returns whether
+    /// a ping was sent.
+    pub fn probe(&mut self, node: NodeId, now: Now) -> bool {
+        let is_doubtful =
+            node != self.map.own.lead.node && node != self.map.own.id && self.serves_slots(node, now);
+        if is_doubtful {
+            self.ping(node, now);
+        }
+        is_doubtful
+    }
+
+    /// Returns whether the result of a [`Cluster::probe`] at the time `since` is still open.
+    #[must_use]
+    pub fn is_probing(&self, node: NodeId, since: Mono, now: Now) -> bool {
+        self.serves_slots(node, now) && self.health.last_reply(node) < Some(since)
+    }
+
+    /// Returns whether another node has slots and replies. One that has just stopped need not be suspected yet.
+    fn serves_slots(&self, node: NodeId, now: Now) -> bool {
+        !self.map.slots_of(node).is_empty()
+            && self.health.condition(node) == Condition::Replying
+            && self.is_connected(node)
+            && !self.health.is_late(node, REPLY_TIMEOUT, now.mono)
     }
 
     /// Whether a node has been forgotten, and may still be running.

@@ -49,6 +49,8 @@ pub(crate) struct ClusterState {
     pub(crate) writing: SaveId,
     /// The replies that wait until the file has a state.
     pub(crate) unsaved: Vec<(SaveId, SessionId, Vec<u8>)>,
+    /// Each `CLUSTER FORGET` that waits for a ping: its session, the node, and the time of that ping.
+    pub(crate) probes: Vec<(SessionId, NodeId, Mono)>,
     /// The sessions whose reply is the result of a job.
     pub(crate) job_waiters: Vec<(JobId, SessionId)>,
     pub(crate) map_waiters: MapWaiters,

@@ -214,13 +214,18 @@ fn former_owner_learns_from_the_files_of_the_others_while_the_new_one_is_down() 
 fn forgotten_node_stays_out_until_it_is_met_again() {
     let mut network = Network::formed(4, 1);
     let forgotten = network.id(3);
-    network.crash(2);
+    assert_eq!(
+        network.with(0, |core, now| core.forget(forgotten, now)),
+        Err(Refusal::RunningPrimary(forgotten))
+    );
+    [2, 3].into_iter().for_each(|i| network.crash(i));
+    network.run(100);
     network.with(0, |core, now| core.forget(forgotten, now)).unwrap();
     network.run(100);
     assert_eq!(network.with(1, |core, now| core.forget(forgotten, now)), Ok(()));
     network.with(0, |core, now| core.add_slots(&slots(12_288, 16_383), now)).unwrap();
     network.run(100);
-    ALL.iter().for_each(|&i| network.start(i));
+    (0..4).for_each(|i| network.start(i));
     network.run(3 * TIMEOUT_MS);
     network.assert_agreement(ALL, "");
     assert!(!network.core(3).is_up() && network.hosts[3].log.contains("it has forgotten this node"));

@@ -94,6 +94,7 @@ impl Node {
             },
             writing: SaveId::default(),
             unsaved: Vec::new(),
+            probes: Vec::new(),
             job_waiters: Vec::new(),
             map_waiters: Default::default(),
             slot_loads: Default::default(),
@@ -293,12 +294,27 @@ impl Node {
     /// Sends the messages that may leave, and carries out the actions of the map. Called at the end of each step.
     #[inline]
     pub(crate) fn follow_cluster(&mut self, now: Now, outs: &mut Outputs) {
-        if self
-            .cluster
-            .as_ref()
-            .is_some_and(|cluster| cluster.core.has_actions() || !cluster.outbox.is_empty())
-        {
+        if self.cluster.as_ref().is_some_and(|cluster| {
+            cluster.core.has_actions() || !cluster.outbox.is_empty() || !cluster.probes.is_empty()
+        }) {
+            self.end_probes(now, outs);
             self.perform_cluster_actions(now, outs);
+        }
+    }
+
+    /// Continues each `CLUSTER FORGET` whose node has replied, or has turned out to be gone.
+    fn end_probes(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &mut self.cluster else { return };
+        let ended =
+            cluster.probes.extract_if(.., |(_, node, since)| !cluster.core.is_probing(*node, *since, now));
+        for (session, node, _) in Vec::from_iter(ended) {
+            match cluster.core.forget(node, now) {
+                Ok(()) => {
+                    cluster.core.save();
+                    cluster.unsaved.push((cluster.core.latest_state(), session, b"+OK\r\n".into()));
+                }
+                Err(refusal) => self.clients.release(session, format!("-ERR {refusal}\r\n").as_bytes(), outs),
+            }
         }
     }
 

@@ -891,7 +891,10 @@ fn witness_that_has_never_seen_the_replica_outlives_the_removal_of_the_primary()
     [4, 5].into_iter().for_each(|i| cluster.await_reply(i, "CLUSTER NODES", "fail"));
     cluster.await_reply(0, "PUBSUB NUMSUB __tanist__:state", "state 4");
     let id = cluster.call(0, "CLUSTER MYID");
+    assert!(cluster.call(1, &format!("CLUSTER FORGET {id}")).contains("is a running primary"));
+    cluster.nodes[0].process.signal(Signal::STOP);
     assert_eq!(cluster.call(1, &format!("CLUSTER FORGET {id}")), "OK");
+    cluster.nodes[0].process.signal(Signal::CONT);
     for i in [4, 5] {
         wait_until("the primary is forgotten", || cluster.call(i, "CLUSTER INFO").contains("known_nodes:5"));
     }
@@ -904,9 +907,9 @@ fn last_shard_of_a_cluster_gives_up_its_witnesses_and_then_its_replica() {
     let mut cluster = Cluster::start("--quorum-commit yes --cluster-require-full-coverage no");
     for i in [4, 5, 1, 2] {
         let id = cluster.call(i, "CLUSTER MYID");
+        cluster.kill(i);
         assert_eq!(cluster.call(0, &format!("CLUSTER FORGET {id}")), "OK");
     }
-    [4, 5, 1, 2].into_iter().for_each(|i| cluster.kill(i));
     cluster.await_reply(0, "INFO replication", "tanist_quorum_witnesses:0");
     assert_eq!(cluster.call(0, &format!("CLUSTER FORGET {}", cluster.call(3, "CLUSTER MYID"))), "OK");
     cluster.await_reply(0, "INFO replication", "tanist_quorum_members:1");

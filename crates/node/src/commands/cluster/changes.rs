@@ -153,6 +153,13 @@ fn meet(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn forget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     enabled(ctx.node)?;
     let node = NodeId::parse(args.at(2)).map_err(|_| unknown_node(args.at(2)))?;
+    let cluster = ctx.node.cluster.as_mut().ok_or(DISABLED)?;
+    let can_wait = !ctx.in_transaction && ctx.session.reply_mode == ReplyMode::On;
+    if can_wait && cluster.core.probe(node, ctx.now) {
+        cluster.probes.push((ctx.session.id, node, ctx.now.mono));
+        ctx.session.waiting = Some(Waiting::Busy);
+        return Ok(());
+    }
     change(ctx, |core, now| core.forget(node, now))
 }
 
