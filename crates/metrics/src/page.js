@@ -20,7 +20,7 @@ const REASONS = {
 // Each cause, and the event at which the write gap begins. Without one, the outage may have begun earlier.
 const CAUSES = {
   refused: ["The primary's process ended", "the lost connection or an earlier unanswered PING"],
-  silent: ["The primary fell silent", "the former primary's last reply to PING"],
+  silent: ["The primary fell silent", "the beginning of the silence"],
   timeout: ["The primary did not reply in time", "the former primary's last reply to PING"],
   unreached: ["The primary was never reached"],
   restarted: ["The primary restarted"],
@@ -146,7 +146,8 @@ function timeline(failover, isLatest) {
       h("div.track", bar(gap !== null && i >= first ? "gap" : "served", before(i), step.milliseconds, total || 1)))),
     !steps.length && h("p.faint.small", "No timeline is available here. The time is when the new primary was first seen."),
     gap !== null && h("p.faint.small", `The write gap (red) was measured by ${observer}, from ${start || `the ${steps[first]?.name}`} to ${end}. `,
-      !start && "Writes may have stopped earlier. ", "Clients wait longer: they must find the new primary, and with quorum commit a majority must follow it."));
+      !start && "Writes may have stopped earlier. ", failover.cause === "timeout" && "Writes may have continued until the next PING. ",
+      "After it, clients must find the new primary, and with quorum commit a majority must follow it."));
 }
 
 // Lists the latest first. Successive aborted attempts share a line; those that only lost against another leader are left out.

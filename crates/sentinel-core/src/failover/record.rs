@@ -13,7 +13,7 @@ use tanist_types::Mono;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Detection {
     cause: &'static str,
-    /// When its connection ended if its process is gone, and otherwise when it last replied to `PING`.
+    /// When its connection ended if its process is gone, when it fell silent, or else when it last replied to `PING`.
     since: Mono,
     /// When it began to count as down.
     detected: Mono,
@@ -35,7 +35,9 @@ impl Detection {
             None => "timeout",
         };
         let disconnected = detector.unanswered_since().filter(|_| primary.is_gone());
-        Detection { cause, since: disconnected.unwrap_or(detector.last_ok()), detected: now }
+        // Heartbeats are far more frequent than `PING`.
+        let since = disconnected.or(primary.heartbeat.silent_since()).unwrap_or(detector.last_ok());
+        Detection { cause, since, detected: now }
     }
 
     /// Returns the detection, and a step with this name from there to `end`.

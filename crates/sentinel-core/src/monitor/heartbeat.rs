@@ -47,6 +47,8 @@ enum Trial {
 pub(crate) struct Heartbeat {
     pub(crate) link: Link,
     silence: Silence,
+    /// When the last silence began that has lasted too long.
+    fell_silent: Mono,
     sent: Mono,
     /// How long the node had been busy at its last reply.
     busy: Duration,
@@ -59,6 +61,7 @@ impl Heartbeat {
         Heartbeat {
             link: Link::new(now),
             silence: Silence::Unknown,
+            fell_silent: Mono::ZERO,
             sent: Mono::ZERO,
             busy: Duration::ZERO,
             refusal: None,
@@ -68,6 +71,11 @@ impl Heartbeat {
     /// Returns whether the node is down because of its silence.
     pub(crate) fn is_silent(&self) -> bool {
         matches!(self.silence, Silence::Confirmed(..))
+    }
+
+    /// Returns when the silence began, if the node is down because of it.
+    pub(crate) fn silent_since(&self) -> Option<Mono> {
+        self.is_silent().then_some(self.fell_silent)
     }
 
     /// Returns whether there is a connection or a timeout to end if the node gets no more heartbeats.
@@ -248,6 +256,9 @@ impl Sentinel {
         }
         let (asked, trial) = match g.primary().heartbeat.silence {
             Silence::Since(at, trial) if now >= at + silent_after => {
+                if trial == Trial::First {
+                    g.primary_mut().heartbeat.fell_silent = at;
+                }
                 let replicas: Vec<NodeIx> = listeners(g).map(|n| n.ix).collect();
                 replicas.into_iter().for_each(|ix| self.ask_status(g, ix));
                 (now, trial)
