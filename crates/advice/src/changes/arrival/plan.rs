@@ -25,7 +25,7 @@ pub struct Plan {
     pub is_primary_up: bool,
     /// Whether it is new.
     pub origin: Origin,
-    /// Number of hosts.
+    /// Number of hosts, with this one.
     pub hosts: usize,
     /// Whether members are known by host names.
     pub uses_names: bool,
@@ -94,7 +94,10 @@ impl Plan {
         views.retain(|view| !mistyped.contains(&view.primary.address));
         let nodes = |hosts: &Hosts| without_primaries(nodes(hosts), &mistyped);
 
-        let known = views.iter().map(Monitored::sentinels).max();
+        // The other sentinels do not count this host before it has joined.
+        let with_this =
+            |view: &Monitored| view.sentinels() + usize::from(!is_known && Some(view) != own_view.as_ref());
+        let known = views.iter().map(with_this).max();
         // A host that was joined alone by mistake has a group of the same name, which is usually empty.
         let is_empty = |view: &Monitored| {
             nodes(hosts).iter().any(|(at, state)| hosts.has_primary(view, at) && !state.has_data())

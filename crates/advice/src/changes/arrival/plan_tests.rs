@@ -121,6 +121,19 @@ fn hosts_decide_between_founding_joining_and_refusing() {
 }
 
 #[test]
+fn new_host_counts_beside_those_that_are_not_listed() {
+    let mut hosts = Hosts::of("3 open; 1 log=a replicas; view 1 seen peers=1");
+    hosts.listed = ["1", "3"].map(at).into();
+    assert_eq!(hosts.plan().unwrap().hosts, 3);
+    // A host that joins again is counted once.
+    hosts.is_local = |host| host == "10.0.0.3";
+    let own =
+        crate::deployment::Listed { name: "10.0.0.3:26379".into(), is_sentinel: true, ..Default::default() };
+    hosts.sentinels[0].1.listed.push(own);
+    assert_eq!(hosts.plan().unwrap().hosts, 2);
+}
+
+#[test]
 fn new_group_is_a_warning_only_while_hosts_are_silent() {
     let warning = |text| Hosts::of(text).plan().unwrap().founding_warning();
     assert!(

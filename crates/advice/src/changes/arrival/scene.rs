@@ -64,6 +64,7 @@ fn view(primary: &str, words: &[&str]) -> Monitored {
             ("name", name) => view.name = name.into(),
             ("seen", _) => view.primary.run_id = Some("id".to_owned()),
             ("replicas", count) => view.replicas = count.parse().unwrap(),
+            ("peers", count) => view.other_sentinels = count.parse().unwrap(),
             ("epoch", epoch) => view.epoch = epoch.parse().unwrap(),
             _ => panic!("unknown word {word}"),
         }
