@@ -648,7 +648,7 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '-h[Print help]' \
 '--help[Print help]' \
-'::dir -- The dir of a node, or the directory of a local group \[default\: cluster if that exists, or else the current directory\]:_files' \
+'::dir -- The dir of a node, or the directory of a local group \[default\: cluster, the current directory or /var/lib/tanist, whichever has the files of a node\]:_files' \
 && ret=0
 ;;
 (show)

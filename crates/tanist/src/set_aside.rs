@@ -15,6 +15,9 @@ use tanist_runtime::durable::{Os, if_found, run_blocking};
 use tanist_storage::set_aside::{self, DIRECTORY, Name};
 use tanist_text::words::quote_if_needed;
 
+/// The `dir` of the node from the packages.
+const PACKAGE_DIR: &str = "/var/lib/tanist";
+
 /// List, print and delete the data that nodes have set aside
 ///
 /// Before a node with persistence copies a primary that lacks some of its writes, it keeps them in a file. Run this
@@ -29,7 +32,8 @@ pub(crate) struct SetAside {
 enum Action {
     /// List the files, each with the reason for it
     List {
-        /// The dir of a node, or the directory of a local group [default: cluster if that exists, or else the current directory]
+        /// The dir of a node, or the directory of a local group [default: cluster, the current directory or /var/lib/tanist,
+        /// whichever has the files of a node]
         dir: Option<PathBuf>,
     },
     /// Print files as commands for redis-cli
@@ -57,8 +61,7 @@ impl SetAside {
     pub(crate) fn execute(&self) -> Result<()> {
         match &self.action {
             Action::List { dir } => {
-                let default = if Path::new(DEFAULT_DIR).is_dir() { DEFAULT_DIR } else { "." };
-                Ok(print_result(list(dir.as_deref().unwrap_or(default.as_ref()))?.trim_end())?)
+                Ok(print_result(list(dir.as_deref().unwrap_or_else(|| default_dir()))?.trim_end())?)
             }
             Action::Show { files, resp } => {
                 let show = |file: &PathBuf| {
@@ -73,6 +76,27 @@ impl SetAside {
             Action::Delete { files } => delete(files),
         }
     }
+}
+
+fn default_dir() -> &'static Path {
+    let [local, here, packaged] = [DEFAULT_DIR, ".", PACKAGE_DIR].map(Path::new);
+    match local.is_dir() {
+        true => local,
+        false if packaged.is_dir() && !has_node_files(here) => packaged,
+        false => here,
+    }
+}
+
+/// Whether a directory, or one directly in it, has a state file or data that was set aside.
+fn has_node_files(dir: &Path) -> bool {
+    let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let is_of_node = |path: PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name == DIRECTORY
+            || name.starts_with("tanist-") && name.ends_with(".state")
+            || Name::of(&path).is_some()
+    };
+    entries(dir).any(|path| entries(&path).any(is_of_node) || is_of_node(path))
 }
 
 /// Describes the files of the node in `dir`, or of the nodes in its subdirectories.
@@ -93,7 +117,13 @@ fn list(dir: &Path) -> Result<String> {
             text.push('\n');
         }
     }
-    Ok(if text.is_empty() { format!("Nothing is set aside in {}.", dir.display()) } else { text })
+    Ok(match (text.is_empty(), dir.display()) {
+        (false, _) => text,
+        (true, name) if has_node_files(dir) => format!("Nothing is set aside in {name}."),
+        (true, name) => format!(
+            "Nothing is set aside in {name}, but no node has its state file there. Name the dir of the node, such as {PACKAGE_DIR}."
+        ),
+    })
 }
 
 /// Prints a file of commands or a snapshot.

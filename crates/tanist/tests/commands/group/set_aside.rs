@@ -49,6 +49,11 @@ fn writes_of_a_crashed_primary_are_reported_printed_and_deleted() {
     succeeds(tanist().args(["set-aside", "delete"]).args(all).output().unwrap(), "Deleted");
     assert_eq!(group.set_aside(0, ""), [""; 0]);
     group.await_set_aside(0, 0);
+
+    let list = |dir: &std::path::Path| text(&run(&["set-aside", "list", dir.to_str().unwrap()]));
+    fs::create_dir(group.dir.join("home")).unwrap();
+    assert!(list(&group.dir.join("home")).contains("Name the dir of the node"));
+    assert!(!list(&group.file(1, "")).contains("Name the dir of the node"));
 }
 
 #[test]
