@@ -68,7 +68,7 @@ class Deployment:
         assert result.stdout and PASSWORD not in result.stdout + result.stderr, result
         report = json.loads(result.stdout)
         assert result.returncode == any(finding["severity"] != "note" for finding in report["findings"]), result
-        assert bool(report["precautions"]) == bool(report["findings"]), result
+        assert bool(report["precautions"]) == bool(result.returncode), result
         return report
 
     def is_flawless(self):

@@ -36,7 +36,7 @@ pub struct Report {
     pub doubts: BTreeSet<&'static str>,
     /// Whether each replica would work as the primary.
     pub replicas: Vec<Successor>,
-    /// What to do before any fix; empty without findings, or if the members do not run.
+    /// What to do before any fix; empty without a warning or worse, or if the members do not run.
     pub precautions: Vec<&'static str>,
     /// The mistakes, the most severe first.
     pub findings: Vec<Finding>,
@@ -138,7 +138,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .collect(),
         precautions: PRECAUTIONS
             .into_iter()
-            .filter(|_| deployment.is_running && !findings.is_empty())
+            .filter(|_| deployment.is_running && findings.iter().any(|(_, one)| one.severity > Severity::Note))
             .collect(),
         findings: findings.into_iter().map(|(_, finding)| finding).collect(),
     }

@@ -11,6 +11,7 @@ use tanist_types::{Epoch, LogEnd, LogPos};
 
 use super::*;
 use crate::Invocation;
+use crate::rules::Severity;
 use crate::deployment::{Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, WriteRefusal};
 
 /// The floor of a node that has restarted without all of its log.
@@ -134,6 +135,11 @@ fn stop(group: &mut Deployment, index: usize) {
 
 fn missing(group: &Deployment) -> Vec<String> {
     Health::of(group, None).missing
+}
+
+fn report(group: &Deployment) -> crate::Report {
+    let needs = Requirements::default();
+    crate::examine(group, &needs, &Capacity::estimate(&needs))
 }
 
 /// Returns the finding that the group waits for an operator; empty if it does not.
@@ -333,13 +339,21 @@ fn each_lack_is_named_with_its_remedy() {
         change(&mut all);
         let found = missing(&all);
         assert!(found.iter().any(|line| line.contains(expected)), "{found:?} should say {expected:?}");
-        let needs = Requirements::default();
-        let report = crate::examine(&all, &needs, &Capacity::estimate(&needs));
+        let report = report(&all);
         let is_shown = |line: &String| {
             report.findings.iter().any(|one| line.contains(one.evidence.trim_start_matches("it ")))
         };
         assert!(found.iter().all(is_shown), "the doctor lacks one of {found:?}");
     }
+}
+
+#[test]
+fn precautions_are_not_given_for_mere_notes() {
+    let mut all = group(&[1, 2, 3]);
+    let notes = report(&all);
+    assert_eq!((notes.severity(), notes.precautions.len()), (Some(Severity::Note), 0), "{:#?}", notes.findings);
+    set(&mut all, 1, "maxmemory-policy", "allkeys-lru");
+    assert!(!report(&all).precautions.is_empty());
 }
 
 #[test]
