@@ -6,6 +6,7 @@
 import json
 import os
 import re
+import resource
 import signal
 
 import pytest
@@ -80,7 +81,7 @@ def test_local_group_loses_its_majority(site, scene):
     assert call(nodes[0]["port"], "DBSIZE") == b"0"
     findings = scene.texts(".finding b:nth-of-type(2)")
     report = site.report("doctor", "--dir", site.directory / "cluster")
-    assert findings and set(findings) == {finding["rule"] for finding in report["findings"]}, findings
+    assert findings and set(findings) == {finding["rule"] for finding in report["findings"] if finding["cause"] is None}, findings
 
     def are_lines_drawn():
         call(nodes[0]["port"], "APPEND", "key", "x" * 20_000)
@@ -93,10 +94,11 @@ def test_local_group_loses_its_majority(site, scene):
     scene.look("healthy")
     call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "1")
     scene.shows("Not healthy: writes fail")
+    assert any(f":{nodes[0]['port']}primaryit does not accept writes" in text for text in scene.texts(".cards .down"))
     call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "0")
     scene.shows(HEALTHY)
     os.kill(nodes[0]["pid"], signal.SIGKILL)
-    scene.shows(NOT_HEALTHY, "The primary's process ended · write gap", "If a process crashes, at worst")
+    scene.shows(NOT_HEALTHY, "The primary's process ended · write gap", "If a process crashes, at worst", "For the same reason: ")
     assert len(scene.texts("path.bad")) == 3
     scene.gap_begins_with("Detection")
     assert len(scene.texts(".failover")) == 1
@@ -107,6 +109,20 @@ def test_local_group_loses_its_majority(site, scene):
     scene.look("outage")
     server.kill()
     scene.shows("No reply since")
+
+
+def test_full_disk_is_one_finding_on_the_tile_of_its_node(scene):
+    primary, full, _ = scene.up("--quorum-commit", "--directive", "appendonly yes")
+    scene.serve()
+    scene.shows(HEALTHY)
+    resource.prlimit(full["pid"], resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+    call(primary["port"], "SET", "key", "value")
+    call(full["port"], "BGSAVE")
+    scene.shows(NOT_HEALTHY, "Then send BGSAVE", "Doctor: 1 critical, 0 warnings")
+    assert len(scene.texts("#verdict p.bad:not(:has(a))")) == 1
+    [tile] = scene.texts(".cards .down")
+    assert f":{full['port']}" in tile and "cannot write its files" in tile, tile
+    scene.look("full-disk")
 
 
 def test_remote_group_hangs_and_sets_writes_aside(site, scene):

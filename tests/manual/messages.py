@@ -475,6 +475,13 @@ CASES = [
         client="redis-cli -p 26379",
     ),
     Remedy(
+        """durable_hosts; lose_hosts 1 2; eventually prints ACCEPT-LOSS tanist status --sentinel 10.0.0.3
+        redis-cli -h 10.0.0.3 -p 26379 SENTINEL FAILOVER mymaster ACCEPT-LOSS""",
+        "tanist status --sentinel 10.0.0.3",
+        ["tanist leave 10.0.0.1 10.0.0.2 --sentinel 10.0.0.3:26379"],
+        "tanist status --sentinel 10.0.0.3 --agree --wait 60",
+    ),
+    Remedy(
         # The primary is left without a majority.
         "group --quorum-commit; redis-cli SET key value; crash node-2 node-3",
         "tanist status --sentinel 127.0.0.1",

@@ -129,6 +129,11 @@ impl<'a> Case<'a> {
         counts.into_values().max().unwrap_or(1)
     }
 
+    /// Whether `tanist leave` can remove a member.
+    pub(crate) fn can_leave(&self) -> bool {
+        self.sentinels().next().is_some() && self.sentinels().all(|sentinel| sentinel.member.is_tanist())
+    }
+
     /// Returns the number of sentinels that a failover needs. Any of them that `may_lead` can begin it.
     pub(crate) fn needed_votes(&self, may_lead: impl Fn(&Sentinel) -> bool) -> usize {
         let quorum = self

@@ -40,10 +40,11 @@ impl Invocation {
         format!("{} {words}{}", self.program, self.options)
     }
 
-    /// Returns the command that removes the member at this address.
+    /// Returns the command that removes these hosts or members.
     #[must_use]
-    pub fn leave(&self, address: &str) -> String {
-        self.suggest(&format!("leave {}", for_shell(address.as_ref())))
+    pub fn leave(&self, names: &[&str]) -> String {
+        let words = Vec::from_iter(names.iter().map(|name| for_shell(name.as_ref())));
+        self.suggest(&format!("leave {}", words.join(" ")))
     }
 
     /// Returns the remedy for a group that is too small.

@@ -12,7 +12,7 @@ use crate::deployment::{Deployment, Program};
 use crate::faults::Prediction;
 use crate::outcome::Loss;
 use crate::requirements::{Requirements, Usage};
-use crate::rules::{Finding, Rule, Severity, Source, rehearse};
+use crate::rules::{Finding, Rule, Severity, Source, causes, rehearse};
 
 /// What makes each fix safe in a running deployment, whatever the rules have not seen.
 const PRECAUTIONS: [&str; 3] = [
@@ -95,6 +95,12 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             finding.fix = format!("Resolve {first} first, or this could delete data. {}", finding.fix);
         }
     }
+    // A finding must not hide a more severe one, nor a fix that saves data.
+    let causes = causes(&Vec::from_iter(findings.iter().map(|(_, one)| &one.links)), |cause, result| {
+        let [(_, cause), (_, result)] = [&findings[cause], &findings[result]];
+        cause.severity >= result.severity && !result.guards_data
+    });
+    findings.iter_mut().zip(causes).for_each(|((_, finding), cause)| finding.cause = cause);
     let successor = |node: &crate::deployment::Node| {
         let is_spoilt = |(rule, finding): &&(&Rule, Finding)| {
             rule.spoils_replica
@@ -138,7 +144,9 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .collect(),
         precautions: PRECAUTIONS
             .into_iter()
-            .filter(|_| deployment.is_running && findings.iter().any(|(_, one)| one.severity > Severity::Note))
+            .filter(|_| {
+                deployment.is_running && findings.iter().any(|(_, one)| one.severity > Severity::Note)
+            })
             .collect(),
         findings: findings.into_iter().map(|(_, finding)| finding).collect(),
     }

@@ -206,27 +206,31 @@ fn faults(Report { faults: predictions, consequences, doubts, .. }: &Report, wid
 }
 
 fn findings(all: &[Finding], least: Severity, width: Width) -> String {
-    let one = |finding: &Finding| {
+    let one = |(index, finding): (usize, &Finding)| {
+        let results = all.iter().filter(|other| other.cause == Some(index));
+        let results =
+            results.map(|result| ("also:     ", format!("{} ({}).", result.clause(|_| false), result.rule)));
         let severity = format!("{:?}", finding.severity).to_lowercase();
         let mut members = finding.members.iter().take(NAMED_MEMBERS).cloned().collect::<Vec<_>>().join(", ");
         if let more @ 1.. = finding.members.len().saturating_sub(NAMED_MEMBERS) {
             _ = write!(members, " and {more} more");
         }
-        let parts = [
+        let facts = [
             ("missed:   ", finding.requirement.clone().unwrap_or_default()),
             ("on:       ", members),
             ("evidence: ", format!("{}.", finding.evidence.trim_end_matches('.'))),
+        ];
+        let advice = [
             ("why:      ", finding.reason.to_owned()),
             ("fix:      ", finding.fix.clone()),
             ("manual:   ", format!("docs/{}", finding.manual)),
         ];
-        let lines = parts
-            .iter()
+        let lines = (facts.into_iter().chain(results).chain(advice))
             .filter(|(_, text)| !text.is_empty())
-            .map(|(label, text)| paragraph(width, &format!("  {label}"), text));
+            .map(|(label, text)| paragraph(width, &format!("  {label}"), &text));
         format!("\n{severity}: {}\n{}", finding.rule, lines.collect::<String>())
     };
-    all.iter().filter(|finding| finding.severity >= least).map(one).collect()
+    all.iter().enumerate().filter(|(_, one)| one.severity >= least && one.cause.is_none()).map(one).collect()
 }
 
 #[cfg(test)]

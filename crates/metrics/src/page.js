@@ -88,7 +88,7 @@ function bytes(count) {
 function verdict({ health: { missing, warnings, has_outage }, doctor }, groups) {
   const kinds = [...new Set(groups.map(group => group.guarantee))];
   const having = kind => groups.filter(group => group.guarantee === kind).map(group => group.name).join("; ");
-  const count = severity => doctor.report.findings.filter(finding => finding.severity === severity).length;
+  const count = severity => doctor.report.findings.filter(finding => finding.severity === severity && finding.cause === null).length;
   const trouble = kinds.includes(null) ? "no single primary was found" : has_outage ? "writes fail" : "the next failure may not be survived";
   return h("section", { id: "verdict" }, h(missing.length ? "div.card.down" : "div.card.up",
     missing.length ? h("h1.bad", `Not healthy: ${trouble}`)
@@ -166,8 +166,9 @@ function failovers(all) {
 }
 
 function members(title, all, describe) {
-  const card = member => h(member.up ? `div.card.up.${member.role === "primary" ? "primary" : "other"}` : "div.card.down",
-    h("b", member.address), member.up ? h("p", describe(member)) : h("p.bad", "no reply"), member.note && h("p.bad", prose(member.note)));
+  const faults = member => member.faults?.length ? member.faults : member.note ? [member.note] : [];
+  const card = member => h(member.up && !faults(member).length ? `div.card.up.${member.role === "primary" ? "primary" : "other"}` : "div.card.down",
+    h("b", member.address), member.up ? h("p", describe(member)) : h("p.bad", "no reply"), faults(member).map(text => h("p.bad", prose(text))));
   return h("section", all.length && [h("h2", title), h("div.cards", all.map(card))]);
 }
 
@@ -204,8 +205,9 @@ function doctorSection(doctor) {
   const outcome = (amount, story) => h("td", h("details",
     h(["all", "unlimited", "until-repaired"].includes(amount.kind) ? "summary.bad" : "summary", amount.text), h("p.faint.small", prose(story))));
   const list = (title, texts) => texts.length && h("details", h("summary.faint", title), texts.map(text => h("p.small", prose(text))));
-  const finding = one => h("div.card.finding", h(`b.${one.severity}`, one.severity), " ", h("b", one.rule), " ", h("span.faint.small", one.members.join(", ")),
-    h("p", prose(one.evidence)), h("p.faint", prose(one.reason)), h("p", h("b", "Fix: "), prose(one.fix)));
+  const result = one => h("p", "For the same reason: ", one.members.length && `${one.members.join(", ")}: `, prose(one.evidence), h("span.faint.small", ` (${one.rule})`));
+  const finding = (one, index) => one.cause === null && h("div.card.finding", h(`b.${one.severity}`, one.severity), " ", h("b", one.rule), " ", h("span.faint.small", one.members.join(", ")),
+    h("p", prose(one.evidence)), report.findings.filter(({ cause }) => cause === index).map(result), h("p.faint", prose(one.reason)), h("p", h("b", "Fix: "), prose(one.fix)));
   return h("section", { id: "doctor" }, h("h1", "Doctor"),
     !doctor ? h("p.faint", "The first examination is running.")
       : h("p.faint", `Examined at ${clock(doctor.at)}`, report && `: ${report.summary}`, ". ",

@@ -2,6 +2,7 @@
 
 use crate::node::part;
 use std::collections::HashMap;
+use tanist_protocol::DiskCondition;
 use tanist_protocol::info::{self, is_replica};
 use tanist_protocol::report::{FailoverInfo, GroupStatus, NodeStatus, QuorumStatus, Status};
 
@@ -27,6 +28,10 @@ pub fn node(info: &str) -> Status {
         address: format!("this node, port {}", field("tcp_port")),
         role: role.to_owned(),
         is_up: true,
+        note: DiskCondition::parse(field("tanist_disk_state"))
+            .and_then(DiskCondition::fault)
+            .unwrap_or_default()
+            .to_owned(),
         ..NodeStatus::default()
     };
     let mut group = GroupStatus::default();
@@ -81,6 +86,8 @@ mod tests {
             lags,
             [("this node, port 1", None, ""), ("a:2", Some(3), ""), ("b:3", Some(10), "send_bulk")]
         );
+        let full = node("role:master\r\ntanist_disk_state:append-only-failed\r\n");
+        assert_eq!(full.groups[0].nodes[0].note, "its disk is full or has failed");
         let replica =
             node("tcp_port:2\r\nrole:slave\r\nmaster_host:a\r\nmaster_port:1\r\nmaster_link_status:down\r\n");
         assert_eq!(replica.groups[0].primary.as_deref(), Some("a:1"));

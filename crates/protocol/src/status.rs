@@ -40,6 +40,18 @@ words! {
     }
 }
 
+impl DiskCondition {
+    /// Returns what is wrong with the node's disk now, for a status page.
+    #[must_use]
+    pub fn fault(self) -> Option<&'static str> {
+        match self {
+            DiskCondition::Working | DiskCondition::Recovered => None,
+            DiskCondition::Slow => Some("its disk is slow or hangs"),
+            _ => Some("its disk is full or has failed"),
+        }
+    }
+}
+
 /// The state of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]

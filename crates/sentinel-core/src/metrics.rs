@@ -4,7 +4,6 @@ use crate::Sentinel;
 use crate::group::{DataNode, Group, Peer};
 use crate::links::Addr;
 use std::collections::BTreeMap;
-use tanist_protocol::DiskCondition;
 use tanist_protocol::report::{GroupMetrics, GroupStatus, NodeStatus, QuorumStatus, SentinelStatus, Status};
 
 impl Sentinel {
@@ -24,12 +23,8 @@ impl Sentinel {
         let end = g.primary().info.offset();
         let node = |node: &DataNode| {
             let is_primary = node.ix == g.primary;
-            let note = match node.disk() {
-                disk if disk >= DiskCondition::SnapshotFailed => "its disk has failed",
-                DiskCondition::Slow => "its disk is slow or hangs",
-                _ if !is_primary && !node.info.link_up => "no connection to its primary",
-                _ => "",
-            };
+            let link = (!is_primary && !node.info.link_up).then_some("no connection to its primary");
+            let note = node.disk().fault().or(link).unwrap_or_default();
             NodeStatus {
                 address: self.address(&node.addr),
                 role: if is_primary { "primary" } else { "replica" }.to_owned(),

@@ -133,7 +133,9 @@ impl Doctor {
 }
 
 fn totals(report: &Report) -> String {
-    let count = |severity| report.findings.iter().filter(|finding| finding.severity == severity).count();
+    let count = |severity| {
+        report.findings.iter().filter(|one| one.severity == severity && one.cause.is_none()).count()
+    };
     format!(
         "{} critical, {}, {}",
         count(Severity::Critical),

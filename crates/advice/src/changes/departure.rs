@@ -43,7 +43,7 @@ pub fn require_sentinels(
          not find the primary, and no failover would be possible. First start {}, or remove a host that is gone for good with \
          `{}`",
         silent.join(" and "),
-        invocation.leave("HOST")
+        invocation.leave(&["HOST"])
     );
     Ok(())
 }

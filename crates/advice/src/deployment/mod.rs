@@ -1,5 +1,6 @@
 //! The members of a group or a cluster, where they run, and their settings.
 
+mod absent;
 mod comparison;
 mod files;
 mod links;
@@ -479,29 +480,6 @@ impl Deployment {
     #[must_use]
     pub fn node(&self, name: &str) -> Option<&Node> {
         self.nodes.iter().chain(&self.spare_nodes).find(|node| node.member.name == name)
-    }
-
-    /// Whether the members that reply may be the smaller part of a network that is split. There, a former primary still
-    /// reports its successor as a lost replica.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn may_be_cut_off(&self) -> bool {
-        let is_silent =
-            |member: &Member| member.has_failed_by(Cause::Silent) || member.has_failed_by(Cause::Other);
-        let (silent, all) = match self.sentinels.len() {
-            0 => (self.nodes.iter().filter(|node| is_silent(&node.member)).count(), self.nodes.len()),
-            all => (self.sentinels.iter().filter(|sentinel| is_silent(&sentinel.member)).count(), all),
-        };
-        2 * silent >= all
-    }
-
-    /// Returns a remedy that removes an absent member, unless that may be the primary of the larger part.
-    pub(crate) fn unless_cut_off(&self, removal: String) -> String {
-        if !self.may_be_cut_off() {
-            return removal;
-        }
-        "Start the members that do not reply, or restore the network to them. Before you remove any, run this command on their \
-         hosts: they may have elected another primary"
-            .to_owned()
     }
 
     /// Gives all members on a host the first zone that one of them names.

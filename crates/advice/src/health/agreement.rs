@@ -5,6 +5,7 @@ use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
 
 use super::Disagreement;
 use crate::deployment::{Deployment, Node, Sentinel, SentinelState};
+use crate::rules::{Lack, Links};
 
 /// Returns the state of each member of a running group.
 #[must_use]
@@ -114,11 +115,19 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
     let mut remedy =
         "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason"
             .to_owned();
+    let mut links = Links::default();
     status.trouble = if deployment.asked_sentinel().is_some_and(|(_, state)| state.group.primary.is_down()) {
         let fault =
             if info.is_some() { "replies, but the sentinel has marked it as down" } else { "does not reply" };
         format!("the primary {fault}")
     } else if let Some(node) = status.nodes.iter().find(|node| !node.note.is_empty()) {
+        if deployment
+            .node(&node.address)
+            .and_then(Node::info)
+            .is_some_and(|own| own.is_replica && !own.is_linked())
+        {
+            links.follows_from.push(Lack::Member(node.address.clone()));
+        }
         format!("{}: {}", node.address, if node.is_up { &node.note } else { "no reply" })
     } else if let Some((address, sentinel)) = dissenter {
         if named(sentinel).is_none() {
@@ -131,16 +140,18 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
     } else {
         return (status, None);
     };
-    let remedy = Some(remedy_for_absent(deployment, &status).unwrap_or(remedy));
+    let remedy = Some(remedy_for_absent(deployment, &status, &mut links).unwrap_or(remedy));
     let text = status.trouble.clone();
-    (status, Some(Disagreement { text, remedy }))
+    (status, Some(Disagreement { text, remedy, links }))
 }
 
-fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus) -> Option<String> {
+fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus, links: &mut Links) -> Option<String> {
     let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
     let all = nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
     let absent: Vec<&str> = all.filter(|(_, is_up)| !is_up).map(|(address, _)| address.as_str()).collect();
     let first = absent.first()?;
+    // The remedy must stay visible.
+    links.follows_from.clear();
     Some(if deployment.nodes.iter().any(|node| node.member.has_failed_by(Cause::Denied)) {
         "Set REDISCLI_AUTH to the password of the nodes; for a named user, add --user".to_owned()
     } else if deployment.sentinels.iter().any(|sentinel| sentinel.member.has_failed_by(Cause::Denied)) {
@@ -157,8 +168,9 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus) -> Option<St
     } else if deployment.members().any(|member| member.name == *first && deployment.runs_unreached(member)) {
         "It runs, but cannot be reached at the address that it announces".to_owned()
     } else {
-        let leave = deployment.invocation.leave(first);
-        deployment
-            .unless_cut_off(format!("Start {first}, or remove it with `{leave}` if it is gone for good"))
+        if status.trouble.contains(first) {
+            links.explains.extend(deployment.gone().map(Lack::from));
+        }
+        deployment.unless_cut_off(deployment.start_or_remove(first))
     })
 }

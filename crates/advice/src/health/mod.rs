@@ -1,16 +1,19 @@
 //! Whether a deployment is healthy: its members agree, it accepts writes, and it would do so again after the next failure.
 //!
-//! The findings are those of the [`crate::rules`] that have an effect on that, each as one sentence with its remedy.
+//! The findings are those of the [`crate::rules`] that have an effect on that, each as one sentence with its remedy. One that
+//! follows from another is a part of that sentence.
 
 mod agreement;
 #[cfg(test)]
 mod tests;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::Serialize;
 use tanist_observation::Cause;
 
 use crate::case::Case;
-use crate::rules::{Effect, Finding, Rule};
+use crate::rules::{Effect, Finding, Links, Rule, causes};
 use crate::{Capacity, Deployment, Requirements, Survey};
 pub use agreement::group_status;
 
@@ -27,6 +30,7 @@ pub struct Disagreement {
     pub text: String,
     /// What helps unless the group waits for an operator, if the text does not say that.
     pub remedy: Option<String>,
+    links: Links,
 }
 
 /// The result of the judgement.
@@ -38,13 +42,16 @@ pub struct Health {
     pub warnings: Vec<String>,
     /// Whether a primary refuses or holds writes now.
     pub has_outage: bool,
+    /// For each member that runs but cannot do its work, the evidence.
+    #[serde(skip)]
+    pub faults: BTreeMap<String, Vec<String>>,
 }
 
 impl Disagreement {
     /// Creates one without a separate remedy.
     #[must_use]
     pub fn new(text: String) -> Disagreement {
-        Disagreement { text, remedy: None }
+        Disagreement { text, remedy: None, links: Links::default() }
     }
 
     /// Returns that of a running group or cluster.
@@ -71,7 +78,7 @@ impl Disagreement {
             (Cause::Refused | Cause::Silent, _) => (text, CHECK_ADDRESS),
             _ => return Disagreement::new(text),
         };
-        Disagreement { text, remedy: Some(remedy.to_owned()) }
+        Disagreement { remedy: Some(remedy.to_owned()), ..Disagreement::new(text) }
     }
 }
 
@@ -88,36 +95,50 @@ impl Health {
         findings.sort_by_key(|(effect, _)| *effect);
         let is_stuck = findings.first().is_some_and(|(effect, _)| *effect == Effect::Deadlock);
         let is_steady = disagreement.is_none() && !is_stuck;
-        let first = disagreement.map(|Disagreement { text, remedy }| match remedy.filter(|_| !is_stuck) {
-            Some(remedy) => format!("{text}. {remedy}"),
-            None => text,
-        });
         let has_outage = findings.iter().any(|(effect, _)| *effect == Effect::Outage);
-        let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new(), has_outage };
+        let mut health = Health { has_outage, ..Health::default() };
+        let mut lines = Vec::from_iter(disagreement.map(|first| match is_stuck {
+            true => Line { fact: first.text, fix: None, links: Links::default() },
+            false => Line { fact: first.text, fix: first.remedy, links: first.links },
+        }));
+        let is_sentinel = |name: &String| deployment.sentinels.iter().any(|one| one.member.name == *name);
         for (effect, finding) in findings {
+            let fact = finding.clause(is_sentinel);
             match effect {
-                Effect::Outage if is_stuck => {}
-                Effect::Risk if !is_steady => {}
-                Effect::Surprise => health.warnings.push(sentence(&finding, deployment)),
-                _ => health.missing.push(sentence(&finding, deployment)),
+                Effect::Outage if is_stuck => continue,
+                Effect::Risk if !is_steady => continue,
+                Effect::Surprise => health.warnings.push(format!("{fact}. {}", finding.fix)),
+                _ => lines.push(Line { fact, fix: Some(finding.fix), links: finding.links }),
+            }
+            for member in finding.members.into_iter().filter(|_| effect <= Effect::Defect) {
+                health.faults.entry(member).or_default().push(finding.evidence.clone());
             }
         }
+        health.missing = Line::fold(&lines);
         health
     }
 }
 
-fn sentence(Finding { members, evidence, fix, .. }: &Finding, deployment: &Deployment) -> String {
-    let is_sentinel =
-        |name: &String| deployment.sentinels.iter().any(|sentinel| sentinel.member.name == *name);
-    let subject = match &members[..] {
-        [] => return format!("{evidence}. {fix}"),
-        [name] if is_sentinel(name) => format!("the sentinel {name}"),
-        names if names.iter().all(is_sentinel) => format!("each of the sentinels {}", names.join(", ")),
-        [name] => name.clone(),
-        names => format!("each of {}", names.join(", ")),
-    };
-    match evidence.strip_prefix("it ") {
-        Some(rest) => format!("{subject} {rest}. {fix}"),
-        None => format!("{subject}: {evidence}. {fix}"),
+/// A disagreement or a finding.
+struct Line {
+    fact: String,
+    fix: Option<String>,
+    links: Links,
+}
+
+impl Line {
+    /// Returns a text for each cause with its results. It has the position of the most urgent one of them.
+    fn fold(all: &[Line]) -> Vec<String> {
+        let causes = causes(&Vec::from_iter(all.iter().map(|line| &line.links)), |_, _| true);
+        let text = |root: usize| {
+            let results = all.iter().zip(&causes).filter(|(_, cause)| **cause == Some(root));
+            let results = Vec::from_iter(results.map(|(line, _)| line.fact.as_str())).join("; ");
+            let results = (!results.is_empty()).then(|| format!("For the same reason, {results}"));
+            let parts = [Some(all[root].fact.clone()), results, all[root].fix.clone()];
+            Vec::from_iter(parts.into_iter().flatten()).join(". ")
+        };
+        let mut shown = BTreeSet::new();
+        let roots = causes.iter().enumerate().map(|(index, cause)| cause.unwrap_or(index));
+        roots.filter(|root| shown.insert(*root)).map(text).collect()
     }
 }

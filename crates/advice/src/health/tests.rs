@@ -11,8 +11,10 @@ use tanist_types::{Epoch, LogEnd, LogPos};
 
 use super::*;
 use crate::Invocation;
+use crate::deployment::{
+    Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, SyncProblem, WriteRefusal,
+};
 use crate::rules::Severity;
-use crate::deployment::{Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, WriteRefusal};
 
 /// The floor of a node that has restarted without all of its log.
 const WHOLE_EPOCH: LogEnd = LogEnd { epoch: Epoch(1), pos: LogPos(u64::MAX) };
@@ -291,7 +293,9 @@ fn each_lack_is_named_with_its_remedy() {
         ("is running a failover", |g| view(g, 1).group.primary.flags = "master,failover_in_progress".into()),
         ("SENTINEL SET shop quorum 2", |g| g.sentinels[1].watch.quorum = 3),
         ("10.0.0.3:6379: a client has paused it", |g| info(g, 2).is_paused = true),
-        ("10.0.0.3:6379 could not store", |g| info(g, 2).process.disk_free = Some(4096)),
+        ("10.0.0.3:6379 cannot write its files, because its disk is full", |g| {
+            info(g, 2).process.disk_free = Some(4096)
+        }),
         ("10.0.0.3:6379: its disk is slow or hangs", |g| info(g, 2).process.disk = Some(DiskCondition::Slow)),
         ("within the last ten seconds", |g| {
             (1..3).for_each(|index| info(g, index).process.disk = Some(DiskCondition::Recovered))
@@ -347,11 +351,75 @@ fn each_lack_is_named_with_its_remedy() {
     }
 }
 
+/// Returns the rules of the warnings and critical findings that follow from no other.
+fn causes_in(group: &Deployment) -> Vec<&'static str> {
+    let shown =
+        report(group).findings.into_iter().filter(|one| one.cause.is_none() && one.severity > Severity::Note);
+    shown.map(|one| one.rule).collect()
+}
+
+#[test]
+fn full_disk_is_one_finding_at_its_node() {
+    for index in [0, 2] {
+        let mut all = group(&[1, 2, 3]);
+        members(&mut all, if index == 0 { "+++" } else { "++-" });
+        let own = info(&mut all, index);
+        (own.has_aof, own.has_failed_append, own.has_failed_save, own.has_failed_rewrite) =
+            (true, true, true, true);
+        own.process.disk_free = Some(0);
+        view(&mut all, index).info.as_mut().unwrap().process.disk_free = Some(0);
+        view(&mut all, index).votes = Some(2);
+        match index {
+            0 => refuse(&mut all, "MISCONF Errors writing"),
+            _ => all.nodes[index].sync_problem = Some(SyncProblem::Dropped),
+        }
+        let (health, name) = (Health::of(&all, None), &all.nodes[index].member.name);
+        let [line] = &health.missing[..] else { panic!("{:#?}", health.missing) };
+        assert!(
+            line.starts_with(&format!("{name} cannot write its files, because its disk is full. For the")),
+            "{line}"
+        );
+        assert!(
+            line.contains("cannot vote") && line.ends_with("Then send `BGSAVE` and `BGREWRITEAOF`."),
+            "{line}"
+        );
+        assert_eq!(health.has_outage, index == 0);
+        assert_eq!(Vec::from_iter(health.faults.keys()), [&all.sentinels[index].member.name, name]);
+        assert_eq!(causes_in(&all), ["saving-fails"]);
+        // Scripts still find the other rules.
+        let report = report(&all);
+        assert!(report.findings.iter().any(|one| one.rule == "sentinel-cannot-save"));
+        assert_eq!(report.text(crate::text::Width::Fixed).matches("\ncritical: ").count(), 1);
+    }
+}
+
+#[test]
+fn fault_of_another_member_is_not_hidden_by_a_full_disk() {
+    let mut all = group(&[1, 2, 3]);
+    members(&mut all, "+-+");
+    info(&mut all, 2).process.disk_free = Some(0);
+    view(&mut all, 0).info.as_mut().unwrap().process.disk_free = Some(0);
+    assert_eq!(missing(&all).len(), 3, "{:#?}", missing(&all));
+}
+
+#[test]
+fn group_that_is_too_small_is_one_finding() {
+    let mut all = group(&[1]);
+    members(&mut all, "+");
+    all.sentinels[0].watch.quorum = 1;
+    assert!(matches!(&missing(&all)[..], [line] if line.contains("Add a host")), "{:#?}", missing(&all));
+}
+
 #[test]
 fn precautions_are_not_given_for_mere_notes() {
     let mut all = group(&[1, 2, 3]);
     let notes = report(&all);
-    assert_eq!((notes.severity(), notes.precautions.len()), (Some(Severity::Note), 0), "{:#?}", notes.findings);
+    assert_eq!(
+        (notes.severity(), notes.precautions.len()),
+        (Some(Severity::Note), 0),
+        "{:#?}",
+        notes.findings
+    );
     set(&mut all, 1, "maxmemory-policy", "allkeys-lru");
     assert!(!report(&all).precautions.is_empty());
 }
@@ -575,6 +643,32 @@ fn first_member_that_differs_is_the_disagreement() {
         let found = Health::of(&all, Disagreement::of(&all)).missing;
         assert!(found.len() == 1 && found[0].starts_with(expected) && found[0].contains(remedy), "{found:?}");
     }
+}
+
+#[test]
+fn one_command_removes_all_members_that_are_gone() {
+    let advice = |cause, states, sentinels: &[usize]| {
+        let mut all = group(&[1, 2, 3]);
+        (1..3).for_each(|index| stop(&mut all, index));
+        for index in sentinels {
+            (all.sentinels[*index].state, all.sentinels[*index].member.failure) =
+                (None, Some(Absence::new(cause, "")));
+        }
+        status(&mut all, 0);
+        members(&mut all, states);
+        Health::of(&all, Disagreement::of(&all)).missing
+    };
+    for cause in [Cause::Refused, Cause::Silent] {
+        // After `ACCEPT-LOSS`, the primary is the only member.
+        let lines = advice(cause, "+", &[1, 2]);
+        assert!(
+            matches!(&lines[..], [line] if line.contains("`tanist leave 10.0.0.2 10.0.0.3 --sentinel")),
+            "{lines:#?}"
+        );
+    }
+    assert!(advice(Cause::Refused, "+", &[1])[0].contains("`tanist leave 10.0.0.2 10.0.0.3:6379 --sentinel"));
+    // The others may have elected a primary.
+    assert!(!advice(Cause::Silent, "+--", &[1, 2]).concat().contains("tanist leave"));
 }
 
 #[test]

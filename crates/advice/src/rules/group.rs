@@ -5,9 +5,9 @@ use tanist_protocol::{GroupMatch, Identity};
 
 use super::Severity::{Critical, Note, Warning};
 use super::addresses::is_hidden;
-use super::{Effect, Fix, Found, Rule, Source, election, quoted};
+use super::{Effect, Fix, Found, Lack, Rule, Source, election, quoted};
 use crate::case::Case;
-use crate::deployment::{Node, NodeState, SyncProblem, WriteRefusal};
+use crate::deployment::{Member, Node, NodeState, SyncProblem, WriteRefusal};
 use crate::units::{Bytes, counted};
 
 pub(super) const RULES: &[Rule] = &[
@@ -63,7 +63,15 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 || node.sync_problem == Some(SyncProblem::Fuller)
                 || is_down_beside_empty_primary(case, node);
             let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
-            found.at(node, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
+            let finding = found.at(node, severity, evidence, return_of(case, node));
+            finding.guards_data = may_be_only_copy;
+            if case.deployment.is_gone(&node.member) && !node.is_primary {
+                let is_beside = |other: &&Member| case.has_distinct_hosts && other.host == node.member.host;
+                let sentinels = case.deployment.sentinels.iter().map(|sentinel| &sentinel.member);
+                finding.explains([node]).explains(sentinels.filter(is_beside).filter(|one| !one.is_up()));
+            } else if matches!(node.sync_problem, Some(SyncProblem::Dropped | SyncProblem::Disconnected)) {
+                finding.follows_from([node]);
+            }
         }
     }
     if case.deployment.unlisted_replicas() > 0 {
@@ -112,6 +120,8 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         Fix::text(
             "Its primary has no keys. Back up its files before you start it, because it then copies that primary.",
         )
+    } else if !node.is_primary && case.deployment.is_gone(&node.member) && case.can_leave() {
+        Fix::removal(case, case.deployment.start_or_remove(&node.member.name))
     } else if !node.is_primary {
         Fix::removal(case, "Start the node or restore its link, or remove it if it is gone for good")
     } else if replicas().next().is_none() || replicas().any(|replica| replica.config.quorum_commit) {
@@ -159,9 +169,27 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
             let is_surveyed = case.deployment.is_cluster
                 && !state.refusal.as_ref().is_some_and(WriteRefusal::is_pause_or_limit);
             let effect = (!is_surveyed && !state.info.is_replica).then_some(Effect::Outage);
-            found.at(node, Critical, evidence, fix).causes(effect);
+            let finding = found.at(node, Critical, evidence, fix).causes(effect);
+            if state.info.lacks_majority {
+                finding.follows_from(lost_members(case, &state.info));
+            } else if state.refusal.as_ref().and_then(WriteRefusal::code) == Some("MISCONF") {
+                finding.follows_from([node]);
+            }
         }
     }
+}
+
+/// Returns the members of quorum commit that a primary does not count.
+fn lost_members(case: &Case<'_>, primary: &Info) -> Vec<Lack> {
+    let lack = |member: &QuorumMember| {
+        node_of(case, member).map_or_else(|| Lack::Member(member.id.clone()), Lack::from)
+    };
+    primary.members.iter().filter(|member| member.is_lost).map(lack).collect()
+}
+
+fn node_of<'a>(case: &Case<'a>, member: &QuorumMember) -> Option<&'a Node> {
+    let by_id = case.running().find(|(_, state)| state.has_id(&member.id));
+    by_id.map(|(node, _)| node).or_else(|| case.deployment.node(&member.address.as_ref()?.to_string()))
 }
 
 /// Returns why a primary does not accept writes, and the remedy.
@@ -205,7 +233,7 @@ fn refusal(
 
 fn quorum_commit(case: &Case<'_>, found: &mut Found) {
     let Some([primary, replicas @ ..]) = case.monitored() else { return };
-    let Some(Info { members, quorum: Some(quorum), .. }) = primary.info() else { return };
+    let Some(info @ Info { members, quorum: Some(quorum), .. }) = primary.info() else { return };
     let invocation = &case.deployment.invocation;
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
         let evidence = "it is not Tanist's, and cannot fail over a group with quorum commit";
@@ -215,17 +243,16 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         );
         found.at(sentinel, Warning, evidence, fix).causes(Effect::Risk);
     }
-    let node_of = |member: &QuorumMember| {
-        let by_id = case.running().find(|(_, state)| state.has_id(&member.id));
-        by_id.map(|(node, _)| node).or_else(|| case.deployment.node(&member.address.as_ref()?.to_string()))
-    };
-    let hosts =
-        members.iter().filter(|member| !member.is_lost).filter_map(node_of).map(|node| &*node.member.host);
+    let counted = members.iter().filter(|member| !member.is_lost).filter_map(|member| node_of(case, member));
+    let hosts = counted.map(|node| &*node.member.host);
     let left = quorum.connected().saturating_sub(case.worst_loss(hosts));
     // The hosts of the sentinels are checked with their votes.
     let are_witnesses_left = quorum.witnesses_connected > Some(quorum.witnesses / 2 + 1);
     let evidence = if quorum.has_single_copy() {
         "only one copy is left: the primary acknowledges writes alone".to_owned()
+    } else if members.len() == 1 {
+        "the primary is the only member of quorum commit, so the next failure would leave no majority"
+            .to_owned()
     } else if left + usize::from(are_witnesses_left)
         <= (members.len() + usize::from(quorum.witnesses > 0)) / 2
     {
@@ -262,9 +289,7 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         Some((_, Some(address), None)) if case.deployment.is_busy(&address) => {
             format!("Wait for {address}, which runs, but is too busy to reply")
         }
-        Some((_, Some(address), None)) => {
-            format!("Start {address}, or remove it with `{}`", invocation.leave(&address))
-        }
+        Some((_, Some(address), None)) => case.deployment.start_or_remove(&address),
         Some((id, None, _)) => {
             format!("Start the lost node, or send `TANIST FORGET {}` to the primary", quoted(id))
         }
@@ -276,8 +301,14 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         ),
         None => invocation.add_host(),
     };
+    let is_small = fix == invocation.add_host();
     let fix = if lost.is_some() { Fix::removal(case, fix) } else { Fix::Text(fix + ".") };
-    found.add(Warning, evidence, fix).causes(Effect::Risk);
+    let finding = found.add(Warning, evidence, fix).causes(Effect::Risk);
+    if is_small {
+        finding.shows(Lack::Hosts);
+    } else if !quorum.has_lost_witnesses() {
+        finding.follows_from(lost_members(case, info));
+    }
 }
 
 fn group_id(case: &Case<'_>, found: &mut Found) {
@@ -315,7 +346,7 @@ fn set_aside(case: &Case<'_>, found: &mut Found) {
                 "it does not copy its primary, which lacks some of its data. It cannot set that data aside: {error}"
             );
             let fix = Fix::text("Repair that, or send it `CONFIG SET set-aside no` to give the data up.");
-            found.at(member, Critical, evidence, fix).causes(Effect::Defect);
+            found.at(member, Critical, evidence, fix).causes(Effect::Defect).explains([member]);
         }
         if let (Some(files @ 1..), Some(bytes)) = (info.set_aside_files, info.set_aside_bytes) {
             let size = format!("{} with {}", counted(files as usize, "file"), Bytes(bytes));

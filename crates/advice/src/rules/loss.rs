@@ -7,9 +7,9 @@ use tanist_config::choice::AppendFsync;
 use tanist_protocol::DiskCondition;
 
 use super::Severity::{Critical, Note, Warning};
-use super::{Effect, Fix, Found, Rule, Source, unsaved};
+use super::{Effect, Fix, Found, Lack, Rule, Source, unsaved};
 use crate::case::Case;
-use crate::deployment::{Node, NodeState, host_name, is_loopback};
+use crate::deployment::{Node, NodeState, SentinelState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use crate::for_shell;
 use crate::outcome::{Downtime, Fault, Loss};
@@ -219,28 +219,43 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
     // A witness must store its vote.
     let spare = case.spare().filter_map(|node| Some((node, node.state.as_ref()?)));
     for (node, NodeState { info, .. }) in case.running().chain(spare) {
-        for (has_failed, field, fix) in [
-            (info.has_failed_save, "rdb_last_bgsave_status", Fix::Remedy),
-            (info.has_aof && info.has_failed_append, "aof_last_write_status", Fix::Remedy),
+        let failures = [
+            (info.has_failed_save, "rdb_last_bgsave_status", " Then send `BGSAVE`."),
+            (info.has_aof && info.has_failed_append, "aof_last_write_status", ""),
             (
                 info.has_aof && info.has_failed_rewrite,
                 "aof_last_bgrewrite_status",
-                Fix::text("Remove the cause that its log names, and send `BGREWRITEAOF`."),
+                " Then send `BGREWRITEAOF`.",
             ),
-        ] {
-            if has_failed {
-                let evidence = format!("it cannot write its files: {field} is err");
-                found.at(node, Critical, evidence, fix).causes(Effect::Defect);
-            }
-        }
-        if info.process.disk == Some(DiskCondition::StateFailed) || info.process.is_disk_full() {
-            let evidence = "it could not store its data or a new role, because its disk is full, read-only or has failed";
-            let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
-            found.at(node, Critical, evidence, fix).causes(Effect::Defect);
+        ];
+        let failed = || failures.iter().filter(|(has_failed, ..)| *has_failed);
+        let signs = Vec::from_iter(failed().map(|(_, field, _)| format!("{field} is err"))).join(", ");
+        let steps = String::from_iter(failed().map(|(.., step)| *step)).replace("`. Then send", "` and");
+        // A sentinel usually has its file on the same disk.
+        let beside = case.sentinels().filter(|one| {
+            one.member.host == node.member.host
+                && one.state.as_ref().is_some_and(SentinelState::has_disk_fault)
+        });
+        let impaired = Vec::from_iter(beside.map(Lack::from).chain([node.into()]));
+        let fault = if info.process.is_disk_full() {
+            Some((", because its disk is full".to_owned(), "Free some space in its `dir`."))
+        } else if info.process.disk == Some(DiskCondition::StateFailed) {
+            let fix = "Free some space in its `dir`, or make that writable again.";
+            Some((", because its disk is full, read-only or has failed".to_owned(), fix))
+        } else {
+            let fix = "Free or repair the disk; the log of the node has the error.";
+            (!signs.is_empty()).then(|| (format!(": {signs}"), fix))
+        };
+        if let Some((why, fix)) = fault {
+            found
+                .at(node, Critical, format!("it cannot write its files{why}"), format!("{fix}{steps}"))
+                .causes(Effect::Defect)
+                .explains(impaired);
         } else if node.state.as_ref().is_some_and(NodeState::has_slow_disk) {
             found
                 .at(node, Critical, "its disk is slow or hangs", "Repair or relieve that disk.")
-                .causes(node.member.is_tanist().then_some(Effect::Defect));
+                .causes(node.member.is_tanist().then_some(Effect::Defect))
+                .explains([node]);
         } else if node.host().is_some_and(|host| host.has_read_only_dir) {
             let needs_files = node.member.is_tanist()
                 || node.config.cluster_enabled

@@ -1,6 +1,7 @@
 //! The rules. Each finds one kind of mistake, and has the texts that explain it.
 
 mod addresses;
+mod causes;
 mod cluster;
 mod election;
 mod group;
@@ -22,6 +23,7 @@ use serde::Serialize;
 use crate::case::Case;
 use crate::deployment::Member;
 use crate::requirements::Input;
+pub(crate) use causes::{Lack, Links, causes};
 pub(crate) use memory::MAX_HOST_SHARE;
 pub(crate) use rehearsal::rehearse;
 
@@ -119,6 +121,10 @@ pub struct Finding {
     pub manual: &'static str,
     /// The requirement that is missed, as options of the command line.
     pub requirement: Option<String>,
+    /// In a report, the index of the finding that it follows from, and whose fix ends it too.
+    pub cause: Option<usize>,
+    #[serde(skip)]
+    pub(crate) links: Links,
     /// Whether its fix saves data that those of other findings could destroy, so that it comes first.
     #[serde(skip)]
     pub guards_data: bool,
@@ -238,6 +244,21 @@ impl Finding {
         self.effect = self.effect.into_iter().chain(effect.into()).min();
         self
     }
+
+    /// Returns its evidence with its members, as a clause.
+    pub(crate) fn clause(&self, is_sentinel: impl Fn(&String) -> bool) -> String {
+        let subject = match &self.members[..] {
+            [] => return self.evidence.clone(),
+            [name] if is_sentinel(name) => format!("the sentinel {name}"),
+            names if names.iter().all(is_sentinel) => format!("each of the sentinels {}", names.join(", ")),
+            [name] => name.clone(),
+            names => format!("each of {}", names.join(", ")),
+        };
+        match self.evidence.strip_prefix("it ") {
+            Some(rest) => format!("{subject} {rest}"),
+            None => format!("{subject}: {}", self.evidence),
+        }
+    }
 }
 
 impl Severity {
@@ -339,6 +360,8 @@ impl Found {
                 reason,
                 manual,
                 requirement: None,
+                cause: None,
+                links: Links::default(),
                 guards_data: false,
                 effect: None,
                 changes,

@@ -8,7 +8,7 @@ use tanist_topology::recommended::SILENT_AFTER_MS;
 use tanist_topology::{Endpoint, majority};
 
 use super::Severity::{Critical, Note, Warning};
-use super::{Effect, Fix, Found, Rule, Source, quoted};
+use super::{Effect, Fix, Found, Lack, Rule, Source, quoted};
 use crate::case::Case;
 use crate::deployment::{Listed, Member, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
@@ -94,7 +94,7 @@ fn too_few(case: &Case<'_>, found: &mut Found) {
         );
         let add_host =
             case.deployment.is_running.then(|| Fix::Text(case.deployment.invocation.add_host() + "."));
-        found.add(Warning, evidence, add_host.unwrap_or(Fix::Remedy)).causes(Effect::Risk);
+        found.add(Warning, evidence, add_host.unwrap_or(Fix::Remedy)).causes(Effect::Risk).shows(Lack::Hosts);
     }
     if count == 0
         && case.deployment.nodes.len() == 1
@@ -133,7 +133,10 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
         let evidence = format!("{running} of {all} sentinels reply, which is no majority");
         if running + denying.count() < majority(all) {
             let fix = Fix::text("Start or resume the other sentinels, or restore the network to them.");
-            found.add(Critical, evidence + ", so no failover is possible", fix).causes(Effect::Defect);
+            found
+                .add(Critical, evidence + ", so no failover is possible", fix)
+                .causes(Effect::Defect)
+                .follows_from(case.deployment.sentinels.iter().filter(|one| !one.member.is_up()));
         } else {
             found.add(Critical, evidence, Fix::Remedy).causes(Effect::Risk);
         }
@@ -145,7 +148,10 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
         if state.votes.is_some_and(|votes| votes < reached && votes < loss + watch.quorum.max(majority(all)))
         {
             let evidence = "it cannot vote, so no failover is possible after the next failure";
-            found.at(member, Warning, evidence, "Its log has the reason.").causes(Effect::Risk);
+            found
+                .at(member, Warning, evidence, "Its log has the reason.")
+                .causes(Effect::Risk)
+                .follows_from([member]);
         }
     }
     let is_asynchronous =
@@ -273,8 +279,8 @@ fn departed(case: &Case<'_>, found: &mut Found) {
         } else if views(case, member).any(|(_, is_unusable)| is_unusable)
             && !case.deployment.runs_unreached(member)
         {
-            let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
-                true => format!("Start it, or run `{}`", case.deployment.invocation.leave(&member.name)),
+            let fix = match case.can_leave() {
+                true => case.deployment.start_or_remove(&member.name),
                 false => format!(
                     "Start it, or send one sentinel after the other `SENTINEL RESET {}`",
                     quoted(&case.deployment.name)
@@ -287,7 +293,8 @@ fn departed(case: &Case<'_>, found: &mut Found) {
                     "it does not reply, and the other sentinels still list it",
                     Fix::removal(case, fix),
                 )
-                .causes(Effect::Risk);
+                .causes(Effect::Risk)
+                .follows_from(case.can_leave().then_some(member));
         }
     }
 }
@@ -400,13 +407,7 @@ fn in_transition(case: &Case<'_>, found: &mut Found) {
             }
             Some(Listed { name, is_unusable: true, .. }) => (
                 format!("it does not list {name}, which another sentinel cannot use"),
-                Fix::removal(
-                    case,
-                    format!(
-                        "Start that member, or remove it with `{}`",
-                        case.deployment.invocation.leave(name)
-                    ),
-                ),
+                Fix::removal(case, case.deployment.start_or_remove(name)),
             ),
             Some(_) => ("it has not found all members yet".to_owned(), Fix::text("Wait for a few seconds.")),
             None => continue,
@@ -468,7 +469,7 @@ fn cannot_save(case: &Case<'_>, found: &mut Found) {
             let evidence = "it cannot vote, because its disk is full, read-only or has failed";
             let fix =
                 Fix::text("Free some space beside its configuration file, or make that writable again.");
-            found.at(sentinel, Warning, evidence, fix).causes(Effect::Defect);
+            found.at(sentinel, Warning, evidence, fix).causes(Effect::Defect).shows(sentinel.into());
         } else if let Some(problem) = &state.file_problem {
             // After a restart, those of Redis and Valkey name a former primary for good.
             let is_fatal = !sentinel.member.is_tanist()

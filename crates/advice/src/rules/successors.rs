@@ -8,7 +8,7 @@ use tanist_protocol::DiskCondition;
 use tanist_recovery::Guarantee;
 
 use super::Severity::{Critical, Note, Warning};
-use super::{Effect, Fix, Found, Rule, Severity, Source};
+use super::{Effect, Fix, Found, Lack, Rule, Severity, Source};
 use crate::case::Case;
 use crate::choice::{Fate, Group};
 use crate::deployment::{Node, SyncProblem};
@@ -88,7 +88,9 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
                 found.at(node, severity, evidence, Fix::set("replica-priority", 100)).causes(Effect::Risk);
             }
         } else if let Some(obstacles) = obstacles {
-            found.at(shard[0], Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy));
+            found
+                .at(shard[0], Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy))
+                .follows_from(shard[1..].iter().copied());
         }
     }
     if let Some(nodes) = case.monitored() {
@@ -101,7 +103,11 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
     let (primary, add_host) = (nodes[0], case.deployment.invocation.add_host() + ".");
     // The requirements of a design decide whether it needs a successor.
     let mut report = |severity: Severity, evidence: &str, fix: &str| {
-        found.add(severity.only_if(case.deployment.is_running), evidence, fix).causes(Effect::Risk);
+        let finding = found.add(severity.only_if(case.deployment.is_running), evidence, fix);
+        finding.causes(Effect::Risk);
+        if fix == add_host {
+            finding.shows(Lack::Hosts);
+        }
     };
     let candidates: Vec<&Node> = nodes[1..].iter().copied().filter(|node| node.may_lead()).collect();
     let all_candidates =

@@ -84,11 +84,21 @@ impl Content {
         let mut value = json!(group);
         value["guarantee"] = json!(self.last.primary(group).map(|(_, guarantee)| guarantee));
         value["nodes"] = group.nodes.iter().map(|node| self.node(node)).collect();
+        for (index, sentinel) in group.sentinels.iter().enumerate() {
+            value["sentinels"][index]["faults"] = self.faults(&sentinel.address);
+        }
         value
+    }
+
+    /// Returns why a member cannot do its work. In a local group, its address follows a label.
+    fn faults(&self, address: &str) -> Value {
+        let faults = address.rsplit(' ').next().and_then(|name| self.last.health.faults.get(name));
+        json!(faults.map_or(&[][..], Vec::as_slice))
     }
 
     fn node(&self, node: &NodeStatus) -> Value {
         let (mut value, reading) = (json!(node), self.last.readings.get(&node.address));
+        value["faults"] = self.faults(&node.address);
         value["samples"] = json!(self.charts.of(&node.address));
         value["max_memory"] = json!(reading.and_then(|reading| reading.max_memory));
         value["set_aside"] = json!(reading.and_then(|reading| reading.set_aside.as_ref()));

@@ -47,6 +47,15 @@ fn record(group: &str, at: u64, duration: Option<Duration>) -> String {
 }
 
 #[test]
+fn fault_is_shown_at_its_node() {
+    let mut observation = group(&[("a:1", PRIMARY), ("b:1", REPLICA)]);
+    observation.groups[0].nodes[1].address = "node-2, b:1".into();
+    observation.health.faults.insert("b:1".into(), vec!["its disk is full".into()]);
+    let nodes = &shown(&mut Content::default(), observation, 9)["nodes"];
+    assert_eq!([&nodes[0]["faults"], &nodes[1]["faults"]], [&json!([]), &json!(["its disk is full"])]);
+}
+
+#[test]
 fn best_record_of_a_failover_is_listed_once_and_outlasts_its_sentinel() {
     let mut content = Content::default();
     let mut times = |observation| -> Value {

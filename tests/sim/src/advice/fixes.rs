@@ -101,8 +101,9 @@ impl World {
                             && epoch(former).is_some()
                             && epoch(former) < epoch(primary)
                     });
-                let removes =
-                    ["remove it", "removes it", "TANIST FORGET"].iter().any(|words| text.contains(words));
+                let removes = ["remove it", "remove them", "removes it", "TANIST FORGET"]
+                    .iter()
+                    .any(|words| text.contains(words));
                 if is_successor && removes && text.contains(&format!("{}:", primary.address())) {
                     return Err(Failure {
                         what: format!(
