@@ -168,7 +168,11 @@ impl Record {
     pub(crate) fn label(&self) -> String {
         let Address { ip, port, tls_port, name, .. } = &self.address;
         let port = if *port == 0 { tls_port } else { port };
-        format!("{} ({name}{}{ip}:{port})", self.id, if name.is_empty() { "" } else { " at " })
+        format!(
+            "{name}{}{ip}:{port} (id {:.8})",
+            if name.is_empty() { "" } else { " at " },
+            self.id.to_string()
+        )
     }
 }
 

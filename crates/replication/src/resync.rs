@@ -90,6 +90,20 @@ pub enum FullSyncReason {
 }
 
 impl FullSyncReason {
+    /// Returns the reason for the log of the primary, in which "it" is the replica.
+    #[must_use]
+    pub const fn cause(self) -> &'static str {
+        match self {
+            FullSyncReason::UnknownHistory | FullSyncReason::NoMarker => {
+                "this node cannot continue from its replication id"
+            }
+            FullSyncReason::Diverged => "it has writes that this node lacks",
+            FullSyncReason::BacklogGone => {
+                "the backlog no longer has the writes that it lacks (repl-backlog-size)"
+            }
+        }
+    }
+
     /// Continues a sentence about the log of the primary.
     pub(crate) const fn text(self) -> &'static str {
         match self {

@@ -17,6 +17,25 @@ pub(crate) enum Subject {
 }
 
 impl Sentinel {
+    /// Returns an instance for a log message that is no event, such as `replica 10.0.0.2:6379 of shop`.
+    pub(crate) fn name(&self, g: &Group, subject: Subject) -> String {
+        let (kind, addr) = match subject {
+            Subject::Node(ix) if ix != g.primary => ("replica", g.nodes.get(&ix).map(|n| &n.addr)),
+            Subject::Peer(ix) => ("sentinel", g.peers.get(&ix).map(|p| &p.addr)),
+            Subject::Group | Subject::Node(_) => ("primary", Some(&g.primary().addr)),
+        };
+        format!(
+            "{kind} {} of {}",
+            addr.map(|addr| self.address(addr)).unwrap_or_default(),
+            self.group_name(g)
+        )
+    }
+
+    /// Returns the name of a group for a log message. That of a shard is only an id.
+    pub(crate) fn group_name<'g>(&self, g: &'g Group) -> &'g str {
+        if self.embedded.is_some() { "a shard" } else { &g.name }
+    }
+
     /// Returns an instance in the format of events: `<type> <name> <ip> <port> @ <group> <ip> <port>`.
     pub(crate) fn describe(&self, g: &Group, subject: Subject) -> String {
         let names = self.globals.announce_hostnames;

@@ -12,6 +12,7 @@ mod gate;
 mod held;
 mod in_sync;
 mod leases;
+mod news;
 mod positions;
 mod quorum;
 mod recent_changes;

@@ -59,7 +59,7 @@ impl Node {
             Ok(keys) => {
                 self.stats.sync_difference += 1;
                 let count = keys.list().iter().count();
-                outs.log(LogLevel::Notice, format!("Replica {name} gets a difference of {count} keys"));
+                outs.log(LogLevel::Notice, format!("Replica {name} has writes that this node lacks, so it gets the {count} keys that differ"));
                 self.sample_data();
                 Some(if is_saving { Difference::AtOnce(keys) } else { Difference::InSlices(keys) })
             }

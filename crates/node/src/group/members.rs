@@ -61,11 +61,13 @@ impl Node {
             };
             let advice = match self.copies().awaits_resyncs(now.mono) {
                 true => "It returns when their full resyncs end".to_owned(),
-                false => format!("If the missing ones are gone for good, send {remedy}"),
+                false => format!("Start the missing ones. If they are gone for good, send {remedy}"),
             };
+            let absent = self.copies().absent_members(now.mono);
+            let absent = if absent.is_empty() { absent } else { format!(" ({absent})") };
             outs.log(
                 LogLevel::Warning,
-                format!("The majority of the members is lost: commands for data {fate}. {advice}."),
+                format!("The majority of the members is lost{absent}: commands for data {fate}. {advice}."),
             );
             self.commit.close_held_sessions();
         }
@@ -74,17 +76,8 @@ impl Node {
     /// Puts the next list of members into force.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn change_members(&mut self, members: Members, outs: &mut Outputs) {
-        let (was_only_copy, was_refused) = (self.copies().is_only_copy(), self.refuses_single_copy());
+        let was_refused = self.refuses_single_copy();
         self.set_members(Some(members), outs);
-        match (was_only_copy, self.copies().is_only_copy()) {
-            (false, true) => {
-                outs.log(LogLevel::Warning, "Only one copy is left: this node continues with its witnesses")
-            }
-            (true, false) if self.repl.needs_confirmation(&self.log) => {
-                outs.log(LogLevel::Notice, "Writes wait for a second copy again");
-            }
-            _ => {}
-        }
         if !was_refused && self.refuses_single_copy() {
             self.commit.close_held_sessions();
         }
@@ -206,11 +199,14 @@ impl Node {
     /// Puts a list of members into force, or ends quorum commit.
     pub(crate) fn set_members(&mut self, members: Option<Members>, outs: &mut Outputs) {
         self.log.backlog.activate();
-        let text = match &members {
-            Some(members) => format!("Members of quorum commit: {members}"),
-            None => "Quorum commit has ended".into(),
+        let news = match &members {
+            Some(members) => self.copies().news(members),
+            None => Some((
+                LogLevel::Notice,
+                "Quorum commit has ended: a failover can lose acknowledged writes".into(),
+            )),
         };
-        outs.log(LogLevel::Notice, text);
+        news.into_iter().for_each(|(level, text)| outs.log(level, text));
         let mut entry = Vec::new();
         MembersEntry(members.clone()).put(&mut entry);
         self.log.append(&entry);

@@ -153,7 +153,7 @@ impl Node {
             }
             Err(why) => {
                 if self.repl.disk.state_error.as_ref() != Some(&why) {
-                    outs.log(LogLevel::Warning, format!("The state file could not be written: {why}"));
+                    outs.log(LogLevel::Warning, format!("The state file could not be written: {why}. Until its dir is repaired, this node cannot take part in a failover"));
                 }
                 self.repl.disk.state_error = Some(why);
                 let is_exempt = !self.repl.expects_members(&self.log);

@@ -51,10 +51,7 @@ impl Node {
         let refusal = self.repl.close_failed_link(fault, now, outs);
         if is_clone {
             self.identity.node_id = self.repl.election.renew_id(&mut self.rng);
-            outs.log(
-                LogLevel::Warning,
-                format!("This node continues as the new node {}", self.identity.node_id),
-            );
+            outs.log(LogLevel::Warning, "This node continues as a new member, with an id of its own");
         }
         self.restore_ended(false, now, outs);
         match refusal {

@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::role::NewRole;
 use tanist_protocol::{
-    RemovalKey, Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of,
+    RemovalKey, RemovalState, Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of,
 };
 use tanist_replication::{LinkId, PsyncReply, ReplicaLink};
 use tanist_types::{GroupId, Now};
@@ -114,7 +114,16 @@ impl Node {
         self.repl.election.add_removals(group, all);
         self.repl.publish_removals(&self.log, &self.clients, outs);
         self.repl.mark_dirty();
-        outs.log(LogLevel::Notice, format!("Removals of the group: {all}"));
+        // The ids in the list are those of the members at these addresses.
+        let former = known.all();
+        for (subject, state) in all.all().into_iter().filter(|entry| !former.contains(entry)) {
+            let Removed::Address(host, port) = subject else { continue };
+            let news = match state {
+                RemovalState::Excluded | RemovalState::Left => "was removed from the group",
+                RemovalState::Returned => "belongs to the group again",
+            };
+            outs.log(LogLevel::Notice, format!("The member at {host}:{port} {news}"));
+        }
         Ok(())
     }
 

@@ -26,7 +26,7 @@ impl Node {
         let name = self.repl.replicas.replica_name(LinkId(session.id.0));
         match decision {
             SyncDecision::Fenced => {
-                outs.log(LogLevel::Warning, format!("Refused replica {name}: it has promised a later epoch"));
+                outs.log(LogLevel::Warning, format!("Refused replica {name}: it has taken part in a later election, which may have replaced this primary"));
                 return;
             }
             SyncDecision::NoLog | SyncDecision::Fork => return,
@@ -41,7 +41,7 @@ impl Node {
             SyncDecision::Full(reason) => {
                 self.stats.sync_full += 1;
                 self.stats.sync_partial_err += u64::from(reason.is_some());
-                let reason = reason.map_or(String::new(), |r| format!(" ({r:?})"));
+                let reason = reason.map_or(String::new(), |r| format!(", because {}", r.cause()));
                 outs.log(LogLevel::Notice, format!("Replica {name} gets a full resync{reason}"));
             }
         }

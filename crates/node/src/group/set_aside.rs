@@ -121,9 +121,15 @@ impl Node {
         match result {
             Ok(path) => {
                 if let Some(path) = path {
+                    let harmless = match self.config.quorum_commit {
+                        true => {
+                            ". Quorum commit has acknowledged none of the missing writes, except after ACCEPT-LOSS, TAKEOVER or a restore"
+                        }
+                        false => "",
+                    };
                     let text = format!(
                         "The new primary lacks data of this node, which is set aside in {path}. To see it, run 'tanist \
-                         set-aside show FILE'"
+                         set-aside show FILE'{harmless}"
                     );
                     outs.log(LogLevel::Warning, text);
                 }

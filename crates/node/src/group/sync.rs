@@ -216,7 +216,10 @@ impl Node {
         self.save_new_data(now);
         if let Some(keys) = &loaded.difference {
             self.sample_data();
-            outs.log(LogLevel::Notice, format!("The difference is applied ({} keys)", keys.iter().count()));
+            outs.log(
+                LogLevel::Notice,
+                format!("The resync is complete ({} keys that differed)", keys.iter().count()),
+            );
         } else {
             outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         }

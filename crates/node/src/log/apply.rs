@@ -193,7 +193,7 @@ impl Log {
         self.lineage.limit_epochs(marker.epoch);
         self.lineage.start_segment(marker.id, marker.epoch, at);
         outs.log(
-            LogLevel::Notice,
+            LogLevel::Verbose,
             format!("Replication id {} begins at {at} (epoch {})", marker.id, marker.epoch),
         );
         true

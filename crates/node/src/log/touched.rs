@@ -28,15 +28,17 @@ const MAX_LOG: u64 = 128 << 20;
 /// Why a difference cannot replace a full resync.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub(crate) enum NoDifference {
-    #[error("the entries since the fork exceed repl-backlog-size, or were loaded as a snapshot")]
+    #[error(
+        "the writes that only one of the two nodes has exceed repl-backlog-size, or were loaded as a snapshot"
+    )]
     BeyondBacklog,
-    #[error("the command '{0}' since the fork is not confined to keys")]
+    #[error("only one of the two nodes has run '{0}', which is not confined to keys")]
     Unconfined(&'static str),
-    #[error("an entry since the fork is not a known command")]
+    #[error("only one of the two nodes has run a command that is not known here")]
     Unreadable,
-    #[error("too much data has changed since the fork")]
+    #[error("too much data differs between the two nodes")]
     TooLarge,
-    #[error("the data has changes that are not in the log")]
+    #[error("the data has changes that were not replicated")]
     Altered,
 }
 

@@ -152,7 +152,9 @@ impl Node {
         if self.log.file.awaits_difference() {
             outs.log(
                 LogLevel::Warning,
-                format!("A difference could not be appended, so the append-only file is rewritten: {why}"),
+                format!(
+                    "The keys of a resync could not be appended, so the append-only file is rewritten: {why}"
+                ),
             );
             self.restart_file(now, outs);
             self.after_replication(now, outs);

@@ -345,8 +345,11 @@ impl Repl {
             LoadPlan::FlushFirst => (AttachKind::FlushFirst, OldData::FlushPending),
         };
         self.attach(up, log, primary, kind)?;
-        let what = if extent == Extent::Difference { "a difference" } else { "all data" };
-        outs.log(LogLevel::Notice, format!("The primary {} sends {what}, at {id}:{pos}", up.address));
+        let what = match extent == Extent::Difference {
+            true => "lacks the last writes of this node, and sends the keys that differ instead of all data",
+            false => "sends all its data (full resync)",
+        };
+        outs.log(LogLevel::Notice, format!("The primary {} {what}", up.address));
         let in_file = plan == LoadPlan::FromFile;
         let loader = Box::new(if in_file { loader.checking_only() } else { loader });
         let file = in_file.then(|| SyncFile {

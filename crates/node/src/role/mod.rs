@@ -83,7 +83,7 @@ impl Node {
             Role::Replica(old) => {
                 waiters = old.take_over.map(|take_over| take_over.waiters).unwrap_or_default();
                 if new == NewRole::Fenced {
-                    outs.log(LogLevel::Notice, "Disconnected from the primary (fenced)");
+                    outs.log(LogLevel::Notice, "A failover has begun: this node has disconnected from its primary, and waits for the result");
                 }
             }
             Role::Recovering(old) => {
@@ -192,10 +192,7 @@ impl Node {
         }
         self.adopt_users_setting();
         self.config.replicaof = None;
-        outs.log(
-            LogLevel::Notice,
-            format!("This node is now the primary (epoch {epoch}, replication id {id})"),
-        );
+        outs.log(LogLevel::Notice, format!("This node is now the primary (epoch {epoch})"));
     }
 
     /// Prepares to receive the log of `primary`. Returns the link to it.

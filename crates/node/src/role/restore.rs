@@ -6,7 +6,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Source;
 use tanist_replication::Address;
-use tanist_types::{Epoch, LogPos, NodeId, Now};
+use tanist_types::{Epoch, LogPos, Now};
 
 impl Node {
     /// Makes this node the primary with the data that it has, and the only member if its group uses quorum commit.
@@ -83,10 +83,9 @@ impl Node {
     /// Gives up the id and the promises of this replica, and accepts any log from its `primary`.
     pub(crate) fn copy_as_new_node(&mut self, primary: &Address, outs: &mut Outputs) {
         self.identity.node_id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
-        let id = self.identity.node_id;
         outs.log(
             LogLevel::Warning,
-            format!("Restoring from {primary}: this node continues as the new node {id}"),
+            format!("Restoring from {primary}: this node continues as a new member, and copies that data"),
         );
         self.repl.accept_source(Source::Any);
     }
@@ -94,16 +93,15 @@ impl Node {
     /// Gives up restored data that no group has accepted, with the epochs that the restore has skipped, and continues as
     /// a new node. The node has left its role before.
     pub(crate) fn abandon_restore(&mut self, why: &str, outs: &mut Outputs) {
-        let id = self.forget_epochs();
+        self.forget_epochs();
         self.repl.copy.needs_full_resync = true;
-        let text = format!("The restored data is given up: {why}. This node continues as the new node {id}");
+        let text = format!("The restored data is given up: {why}. This node continues as a new member");
         outs.log(LogLevel::Warning, text);
     }
 
-    /// Continues as a new node in epoch zero, so that its log does not rank above that of any group. Returns the new id.
-    fn forget_epochs(&mut self) -> NodeId {
+    /// Continues as a new node in epoch zero, so that its log does not rank above that of any group.
+    fn forget_epochs(&mut self) {
         self.log.lineage.limit_epochs(Epoch::ZERO);
         self.identity.node_id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
-        self.identity.node_id
     }
 }

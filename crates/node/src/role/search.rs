@@ -48,7 +48,7 @@ impl Node {
         }
         if let Some(silent) = self.repl.silent_replicas() {
             let text = format!(
-                "No position from the former replicas {silent}: writes that only they have will be lost"
+                "The former replicas {silent} have not replied: writes that only they have will be lost"
             );
             outs.log(LogLevel::Warning, text);
         }

@@ -7,9 +7,9 @@ reasons! {
     /// Why a node is promoted.
     Merit {
         Restored: "an operator has restored a backup on it",
-        Majority: "the replies of a majority show that it has all that a majority has acknowledged",
-        Witnessed: "its witnesses show that it has all committed writes",
-        Intended: "the failover is meant for it, and no node with a vote has more data",
+        Majority: "it has every write that has reached a majority of the nodes",
+        Witnessed: "its witnesses show that it has all acknowledged writes",
+        Intended: "it is the chosen target, and no other candidate has more data",
         Ranked: "it comes first by epoch, priority and amount of data",
         RestartedWithMore: "it would be passed over, as after a restart, but has more of the same log than the other nodes",
         RunningPrimary: "it has been the primary without a restart, and the other nodes lack some of its writes",

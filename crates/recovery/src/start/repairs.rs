@@ -20,7 +20,7 @@ reasons! {
         VoteAfterShutdown: "the data files have the whole log of a clean shutdown, so this node votes as before",
         VoteWithSyncedFile: "the append-only file has all entries that have counted for a majority, so this node keeps its vote",
         DistrustFile: "the data files lack entries that this node has synced, so it does not rely on them for its vote",
-        MarkBlank: "the data files do not have the last log of this node, or it is new, so it is elected only if no other node can have data",
+        MarkBlank: "this node is new, or its files may lack its last writes, so it is elected only if no other node can have data",
         MarkOlderThanResync: "the data files are from before the last full resync, so this node is elected only when all \
             nodes have replied",
         MarkBehindShard: "other nodes of the shard may have more data, so this node is elected only when all of them have replied",

@@ -49,7 +49,7 @@ reasons! {
         FormerShard: "the data files are those of the shard that this node has left",
         NewShard: "the map has this node as the primary of another shard than its state file, so it continues as a new node",
         MigratedShard: "the files are those of a primary of Redis or Valkey, so this node continues as the primary of its shard",
-        SharedShard: "the shard has or had other nodes, so this node waits for the map or an election to assign its role",
+        SharedShard: "the shard has or had other nodes, so this node waits until the cluster assigns its role",
         StoredPrimary: "this node was a replica, so it follows its last primary",
         ElectedPrimary: "this node was a replica, so it follows its last primary, which its configuration does not name",
         ConfiguredPrimary: "the configuration names a primary, so this node follows it",

@@ -186,7 +186,7 @@ pub enum LinkFault {
     #[error("the primary is not ready: {0}")]
     NotNow(String),
     /// A later epoch than the primary's has been promised, by this node or by the primary.
-    #[error("fenced: epoch {0} has been promised")]
+    #[error("this node has taken part in a later election (epoch {0}), which may have replaced that primary")]
     Fenced(Epoch),
     /// The primary has seen another process with this node's id.
     #[error("the files of this node are a copy of a member's, or an older version of its own")]

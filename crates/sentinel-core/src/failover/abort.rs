@@ -108,7 +108,7 @@ impl Sentinel {
         let remedy = obstacle.remedy_for(self.embedded.is_none().then_some(&g.name)).unwrap_or_default();
         self.log(
             Level::Warning,
-            format!("No node of {} can be promoted: {obstacle}. {remedy}", g.name).trim_end(),
+            format!("No node of {} can be promoted: {obstacle}. {remedy}", self.group_name(g)).trim_end(),
         );
     }
 

@@ -113,7 +113,7 @@ impl Sentinel {
         self.set_target(g, ix);
         self.log(
             Level::Notice,
-            format!("Promoting {} in {}: {why}", self.address(&g.nodes[&ix].addr), g.name),
+            format!("Promoting {} in {}: {why}", self.address(&g.nodes[&ix].addr), self.group_name(g)),
         );
         self.begin_promotion(g, gives_up_writes);
     }
@@ -128,7 +128,7 @@ impl Sentinel {
         }
         // Writes wait during a switchover, so its time does not grow.
         g.candidacy.timeouts += u32::from(g.is_odown());
-        self.log(Level::Warning, format!("The failover of {} has timed out: {awaited}", g.name));
+        self.log(Level::Warning, format!("The failover of {} has timed out: {awaited}", self.group_name(g)));
         self.fail(g, Abort::NodeFailed);
     }
 }

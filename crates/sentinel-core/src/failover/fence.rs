@@ -100,7 +100,7 @@ impl Sentinel {
         }
         let status = self.read_status(g, ix, value);
         if status.is_none() {
-            let line = format!("{} rejected FENCE: {value:?}", self.describe(g, Subject::Node(ix)));
+            let line = format!("The {} rejected FENCE: {value:?}", self.name(g, Subject::Node(ix)));
             self.log(Level::Verbose, line);
         }
         if let (Some(n), Some(status)) = (g.nodes.get_mut(&ix), &status) {

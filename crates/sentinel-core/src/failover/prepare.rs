@@ -66,7 +66,7 @@ impl Sentinel {
             return;
         };
         let error = String::from_utf8_lossy(error).into_owned();
-        let line = format!("{} did not prepare the switchover: {error}", self.describe(g, Subject::Node(ix)));
+        let line = format!("The {} did not prepare the switchover: {error}", self.name(g, Subject::Node(ix)));
         // Older versions do not have the command, and their ACL rules cannot name it. They still accept the
         // fence, but writes then wait for their disks.
         if error.starts_with("ERR unknown subcommand") || error.starts_with("NOPERM") {
@@ -98,7 +98,7 @@ impl Sentinel {
     /// Handles a node whose disk has failed to save the preparation. A replica gets more time, unless clients already
     /// wait for the switchover.
     fn prepare_unsaved(&mut self, g: &mut Group, ix: NodeIx) {
-        let (needed, node) = (g.promises_needed(), self.describe(g, Subject::Node(ix)));
+        let (needed, node) = (g.promises_needed(), self.name(g, Subject::Node(ix)));
         let Some(f) = &mut g.failover else { return };
         let Phase::Preparing { open, ready } = &mut f.phase else { return };
         if ix != g.primary && f.kind != Kind::DiskFailure || !open.remove(&ix) {
@@ -108,10 +108,10 @@ impl Sentinel {
             return self.cancel_switchover(
                 g,
                 Abort::NodeFailed,
-                &format!("{node} cannot save the new epoch"),
+                &format!("the {node} cannot save the new epoch"),
             );
         }
-        self.log(Level::Warning, format!("{node} cannot save the new epoch: the switchover continues"));
+        self.log(Level::Warning, format!("The {node} cannot save the new epoch: the switchover continues"));
         self.pause_if_prepared(g);
     }
 

@@ -60,7 +60,7 @@ impl Sentinel {
             return self.next_step(g);
         }
         let error = String::from_utf8_lossy(value.as_error().unwrap_or_default()).into_owned();
-        let line = format!("{} was not promoted: {error}", self.describe(g, Subject::Node(ix)));
+        let line = format!("The {} was not promoted: {error}", self.name(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         if let Some(Refusal::Fenced(promised)) = Refusal::parse(error.as_bytes()) {
             return self.fence_rejected(g, epoch, promised.epoch);
@@ -92,7 +92,7 @@ impl Sentinel {
         }
         let reply =
             value.as_error().map_or_else(|| format!("{value:?}"), |error| error.escape_ascii().to_string());
-        let line = format!("{} was not promoted: {reply}", self.describe(g, Subject::Node(ix)));
+        let line = format!("The {} was not promoted: {reply}", self.name(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         self.fail(g, Abort::NodeFailed);
     }

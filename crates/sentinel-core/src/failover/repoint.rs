@@ -180,7 +180,7 @@ impl Sentinel {
     pub(crate) fn follow_answered(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
         if let Some(error) = value.as_error() {
             let error = String::from_utf8_lossy(error);
-            let line = format!("{} rejected its new primary: {error}", self.describe(g, Subject::Node(ix)));
+            let line = format!("The {} rejected its new primary: {error}", self.name(g, Subject::Node(ix)));
             self.log(Level::Verbose, line);
         }
         self.ask_info(g, ix);

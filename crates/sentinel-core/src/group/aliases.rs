@@ -122,8 +122,8 @@ impl Sentinel {
     }
 
     fn merge(&mut self, g: &mut Group, keep: NodeIx, removed: NodeIx, alias: bool) {
-        let line = format!("{} is the same node as", self.describe(g, Subject::Node(removed)));
-        self.log(Level::Notice, format!("{line} {}", self.describe(g, Subject::Node(keep))));
+        let line = format!("The {} is the same node as", self.name(g, Subject::Node(removed)));
+        self.log(Level::Notice, format!("{line} the {}", self.name(g, Subject::Node(keep))));
         let Some(removed) = self.remove_node(g, removed) else { return };
         let Some(n) = g.nodes.get_mut(&keep) else { return };
         n.confirmed_run = n.confirmed_run.or(removed.confirmed_run);

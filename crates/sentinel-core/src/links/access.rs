@@ -36,14 +36,16 @@ impl Sentinel {
             LinkRole::Peer(_) => "SENTINEL CONFIG SET sentinel-pass".to_owned(),
             _ => format!("SENTINEL SET {} auth-pass", g.name),
         };
-        let instance = self.describe(g, role.subject());
+        let instance = self.name(g, role.subject());
         // The other sentinels may need that password, as they do while a group is replaced host by host.
         if matches!(role, LinkRole::Peer(_)) && needs_no_password(error) {
-            return self
-                .log(Level::Notice, format!("{instance} has no password, so anybody can reconfigure it"));
+            return self.log(
+                Level::Notice,
+                format!("The {instance} has no password, so anybody can reconfigure it"),
+            );
         }
         let remedy = remedy(error, &setting);
-        self.log(Level::Warning, format!("{instance} refuses us: {error}{remedy}"));
+        self.log(Level::Warning, format!("The {instance} refuses us: {error}{remedy}"));
     }
 
     /// Logs in again to all instances. A connection keeps its user if that fails.
@@ -120,7 +122,7 @@ impl Sentinel {
         if let Some(link) = link_of_mut(g, role) {
             link.is_refusal_logged = false;
         }
-        self.log(Level::Notice, format!("{} accepts us again", self.describe(g, role.subject())));
+        self.log(Level::Notice, format!("The {} accepts us again", self.name(g, role.subject())));
     }
 }
 

@@ -308,7 +308,7 @@ impl Sentinel {
             }
         }
         if why == LinkLoss::Unresolved && matches!(role, LinkRole::Command(_) | LinkRole::Peer(_)) {
-            let line = format!("Could not resolve the address of {}", self.describe(g, role.subject()));
+            let line = format!("Could not resolve the address of the {}", self.name(g, role.subject()));
             self.log(Level::Verbose, line);
         }
     }

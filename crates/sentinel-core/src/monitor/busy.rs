@@ -46,7 +46,7 @@ impl Sentinel {
             return;
         }
         n.script = BusyScript::Killed { until };
-        let line = format!("{} is busy with a script: sent SCRIPT KILL", self.describe(g, Subject::Node(ix)));
+        let line = format!("The {} is busy with a script: sent SCRIPT KILL", self.name(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         if ix == g.primary {
             g.candidacy.not_before = g.candidacy.not_before.max(until);
@@ -61,7 +61,7 @@ impl Sentinel {
         let Some(error) = failed.map(|e| String::from_utf8_lossy(e).into_owned()) else {
             return self.ping_node(g, ix);
         };
-        let line = format!("{} did not stop its script: {error}", self.describe(g, Subject::Node(ix)));
+        let line = format!("The {} did not stop its script: {error}", self.name(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         let now = self.now.mono;
         let Some(n) = g.nodes.get_mut(&ix) else { return };

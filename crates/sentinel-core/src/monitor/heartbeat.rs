@@ -195,10 +195,10 @@ impl Sentinel {
         beat.silence = Silence::Unknown;
         let error = String::from_utf8_lossy(value.as_error().unwrap_or(b"invalid reply")).into_owned();
         if beat.refusal.replace(error.clone()).is_none() {
-            let node = self.describe(g, Subject::Node(ix));
+            let node = self.name(g, Subject::Node(ix));
             self.log(
                 Level::Warning,
-                format!("{node} refuses heartbeats, so silent-after-milliseconds has no effect: {error}"),
+                format!("The {node} refuses heartbeats, so silent-after-milliseconds has no effect: {error}"),
             );
         }
         self.update_node_state(g, ix);
@@ -228,7 +228,7 @@ impl Sentinel {
             && n.cmd.up_since().is_some_and(|since| since < at)
             && g.patience.note_return(now.since(at), configured, now)
         {
-            let (name, time) = (&g.name, g.patience.stretch(configured).as_millis());
+            let (name, time) = (self.group_name(g), g.patience.stretch(configured).as_millis());
             self.log(Level::Warning, format!("Primaries of {name} keep pausing briefly, so for ten minutes one may be silent for {time} ms"));
         }
     }
@@ -277,9 +277,9 @@ impl Sentinel {
             ),
         };
         if g.primary().heartbeat.is_silent() {
-            let primary = self.describe(g, Subject::Node(g.primary));
+            let primary = self.name(g, Subject::Node(g.primary));
             let line = format!(
-                "{primary} has been silent for {} ms, and no replica hears it",
+                "The {primary} has been silent for {} ms, also towards its replicas, so it counts as down",
                 silent_after.as_millis()
             );
             self.log(Level::Warning, line);

@@ -179,11 +179,17 @@ impl Sentinel {
             return;
         }
         self.disk.mark();
-        let line = match identity {
-            Some(new) => {
-                format!("The group {} has the id {} and the generation {}", g.name, new.group, new.generation)
-            }
-            None => format!("No node of the group {} has its former id any more", g.name),
+        let line = match (before, identity) {
+            (Some(old), Some(new)) if old.group == new.group => format!(
+                "The group {} continues from the data of one node, as after ACCEPT-LOSS, a restore or the end of quorum commit. \
+                 Nodes that have missed that must copy the primary before they can be promoted",
+                g.name
+            ),
+            (_, Some(_)) => format!(
+                "This sentinel has stored the id of the group {}, and ignores nodes of other groups at its addresses",
+                g.name
+            ),
+            (_, None) => format!("No node of the group {} has its former id any more", g.name),
         };
         self.log(Level::Notice, line);
         if before.is_some() != identity.is_some() {

@@ -133,7 +133,7 @@ impl Sentinel {
         if addr.is_name() && !self.globals.resolve_hostnames || !self.locate(g, &mut addr) {
             return;
         }
-        let line = format!("{} is a replica of {}", self.describe(g, Subject::Group), addr.name(true));
+        let line = format!("The {} is a replica of {}", self.name(g, Subject::Group), addr.name(true));
         if g.node_at(&addr).is_none() && g.add_node(addr, self.now.mono).is_some() {
             self.log(Level::Warning, line);
         }

@@ -112,9 +112,9 @@ impl Sentinel {
             && !std::mem::replace(&mut n.scope.is_reported, true)
         {
             let line = format!(
-                "{} is not promoted under this address, which does not lead to it on other hosts. Set its \
+                "The {} is not promoted under this address, which does not lead to it on other hosts. Set its \
                  'replica-announce-ip' to one that does",
-                self.describe(g, Subject::Node(ix))
+                self.name(g, Subject::Node(ix))
             );
             self.log(Level::Warning, line);
         }

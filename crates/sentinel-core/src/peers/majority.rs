@@ -79,11 +79,12 @@ impl Sentinel {
         if is_reported == (before == Shortage::Reported) {
             return;
         }
-        let (name, quorum, needed) = (&g.name, g.settings.quorum, g.votes_needed());
-        let count = format!("{} of {} sentinels are reachable", 1 + g.reachable_peers(), g.voters());
+        let (name, quorum, needed) = (self.group_name(g), g.settings.quorum, g.votes_needed());
+        let voters = if self.embedded.is_some() { "voting nodes" } else { "sentinels" };
+        let count = format!("{} of {} {voters} are reachable", 1 + g.reachable_peers(), g.voters());
         if is_short {
             let why = format!("{count}, and {needed} must agree (quorum {quorum})");
-            self.log(Level::Warning, format!("No failover of {name} is possible now: {why}"));
+            self.log(Level::Warning, format!("No failover of {name} is possible now: {why}. Start the others, or restore the network to them"));
         } else {
             self.log(Level::Notice, format!("A failover of {name} is possible again: {count}"));
         }

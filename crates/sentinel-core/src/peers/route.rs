@@ -114,9 +114,9 @@ impl Sentinel {
         if matches!(p.detour, Detour::Since(at) if self.now.mono.since(at) >= timing::LATE_HELLO) {
             p.detour = Detour::Lasting;
             let line = format!(
-                "{} announces an address that leads to another sentinel, so it cannot vote here. Set its 'sentinel \
+                "The {} announces an address that leads to another sentinel, so it cannot vote here. Set its 'sentinel \
                  announce-ip' and 'sentinel announce-port' to an address at which all hosts reach it",
-                self.describe(g, Subject::Peer(ix))
+                self.name(g, Subject::Peer(ix))
             );
             self.log(Level::Warning, line);
         }

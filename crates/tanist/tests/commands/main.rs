@@ -12,6 +12,7 @@ mod drain;
 mod full_disk;
 mod group;
 mod local_group;
+mod logs;
 mod maintenance;
 mod proxy;
 mod repair;

@@ -150,7 +150,7 @@ impl Repl {
         let Verdict::Wait(awaited) = verdict else { return Some(verdict) };
         if search.awaited.replace(awaited) != Some(awaited) {
             let text = format!(
-                "This node restarted without a role and waits for {}. {}",
+                "This node restarted without a role and waits for {}. Act only if that lasts. {}",
                 self.awaited(log),
                 self.remedy(log)
             );

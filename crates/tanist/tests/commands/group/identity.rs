@@ -12,7 +12,7 @@ impl Group {
         let mut group = Group::new(name, 3, directives);
         group.start_sentinels();
         (0..3).for_each(|i| group.await_field(i, "tanist_group_sealed", "1"));
-        SENTINELS.into_iter().for_each(|i| group.await_log(i, "has the id"));
+        SENTINELS.into_iter().for_each(|i| group.await_log(i, "has stored the id"));
         group
     }
 
