@@ -23,7 +23,14 @@ pytestmark = [
 ]
 TIMEOUT = 40
 NODE = ("appendonly yes", "maxmemory 200mb", "enable-debug-command yes", "enable-protected-configs yes")
+# Only the cases of these rules avoid their notes.
+USUAL_NOTES = ("no-backup", "info-misleads-tools", "recommended-setting")
 CASES = []
+
+
+def lacks_heartbeats(finding):
+    """The deployments have a timeout of two seconds and no heartbeats, so that a busy machine causes no failover."""
+    return (finding["rule"], finding["severity"]) == ("detection-time", "note") and finding["evidence"].endswith(", 2 s")
 
 
 class Deployment:
@@ -72,13 +79,12 @@ class Deployment:
         return report
 
     def is_flawless(self):
-        """Ignores the notes `no-backup` and `info-misleads-tools`, because only the cases of those rules avoid them."""
         report = self.report()
-        findings = [finding for finding in report["findings"] if finding["rule"] not in ("no-backup", "info-misleads-tools")]
+        findings = [one for one in report["findings"] if one["rule"] not in USUAL_NOTES and not lacks_heartbeats(one)]
         return not findings and not any(replica["obstacles"] for replica in report["replicas"])
 
     def findings(self, rule):
-        return [finding for finding in self.report()["findings"] if finding["rule"] == rule]
+        return [finding for finding in self.report()["findings"] if finding["rule"] == rule and not lacks_heartbeats(finding)]
 
     def apply(self, finding):
         """Sends the commands of a fix. Returns whether it has any."""
@@ -140,10 +146,17 @@ setting("memory-limit", "maxmemory 0", tanist=True)
 setting("clients-unlimited", "maxclients 9", slice(1))
 setting(
     "info-misleads-tools",
-    "compatible-info no",
+    "compatible-info auto",
     tanist=True,
     classic=False,
     before=lambda site: site.everywhere("CONFIG SET compatible-info yes"),
+)
+setting(
+    "recommended-setting",
+    "replicate-settings no",
+    tanist=True,
+    classic=False,
+    before=lambda site: site.everywhere("CONFIG SET replicate-settings yes replicate-users yes"),
 )
 case("users-differ", tanist=True)(lambda site: site.nodes[0].order("ACL SETUSER app on >other +@read ~*"))
 case("quorum-out-of-reach", tanist=True)(lambda site: site.sentinels[1].order("SENTINEL SET g quorum 3"))
