@@ -15,8 +15,8 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  # A later Clippy may have new lints. release.yml names the same version.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  # A later Clippy may have new lints. release.yml names the same version, and Cargo.toml requires it.
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   gate:

@@ -123,7 +123,7 @@ impl<'a> Group<'_, 'a> {
         );
         order.sort_by_key(|at| fates[*at] != Fate::Missing);
         let members = Vec::from_iter(order.into_iter().take(MAX_MEMBERS).map(id));
-        let members = Some(members).filter(|_| self.guarantee() == Guarantee::QuorumCommit);
+        let members = (self.guarantee() == Guarantee::QuorumCommit).then_some(members);
         let is_pair = members.as_ref().is_some_and(|members| members.len() == 2);
         let status = |(index, node): (usize, &&Node)| {
             Some(NodeStatus {

@@ -142,7 +142,7 @@ pub(crate) fn is_altered(bytes: &[u8]) -> bool {
         block.extend_from_slice(rest);
         return sum(&block[BLOCK.len() + SUM..]) == line.sum;
     };
-    entries.last() != Some(&0) && !entries.chunks_exact(MIN_HOLE).any(|part| part == [0; MIN_HOLE])
+    entries.last() != Some(&0) && !entries.as_chunks().0.contains(&[0; MIN_HOLE])
 }
 
 /// Returns the stated length of the block after an annotation; `None` if it is another one. `line` has no line end.

@@ -96,7 +96,9 @@ impl Second {
 impl fmt::Display for Second {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match jiff::Timestamp::from_second(self.0) {
-            Ok(at) => write!(f, "{}", at.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%:z")),
+            Ok(at) => {
+                write!(f, "{}", at.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%:z"))
+            }
             Err(_) => write!(f, "second {}", self.0),
         }
     }

@@ -453,6 +453,6 @@ pub fn info_fields(value: &Value) -> Fields {
 pub fn fields(value: &Value) -> Fields {
     match value {
         Value::Map(pairs) => pairs.iter().filter_map(|(k, v)| Some((text(k)?, text(v)?))).collect(),
-        other => items(other).chunks_exact(2).filter_map(|kv| Some((text(&kv[0])?, text(&kv[1])?))).collect(),
+        other => items(other).as_chunks().0.iter().filter_map(|[k, v]| Some((text(k)?, text(v)?))).collect(),
     }
 }

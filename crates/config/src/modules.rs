@@ -100,7 +100,7 @@ pub(crate) fn missing_commands(path: &str) -> Option<String> {
 /// Returns the directives that the options of a `loadmodule` line stand for, with their values.
 pub(crate) fn directives_among<'a>(path: &str, options: &'a [String]) -> Vec<(&'static str, &'a str)> {
     let is_bloom = Module::of_file(path) == Some(Module::Bloom);
-    let directive = |pair: &'a [String]| {
+    let directive = |pair: &'a [String; 2]| {
         let name = match pair[0].to_ascii_lowercase().as_str() {
             "error_rate" | "bf-error-rate" | "bloom-fp-rate" => "bf-error-rate",
             "initial_size" | "bf-initial-size" | "bloom-capacity" => "bf-initial-size",
@@ -109,5 +109,5 @@ pub(crate) fn directives_among<'a>(path: &str, options: &'a [String]) -> Vec<(&'
         };
         Some((name, pair[1].as_str()))
     };
-    options.chunks_exact(2).filter(|_| is_bloom).filter_map(directive).collect()
+    options.as_chunks().0.iter().filter(|_| is_bloom).filter_map(directive).collect()
 }

@@ -160,7 +160,7 @@ impl Db {
         visit: &mut dyn FnMut(Entry<'_>),
     ) -> Cursor {
         let start = (cursor.0 << CURSOR_SHIFT).max(slot.start());
-        let (mut at, mut seen) = (Some(start).filter(|_| self.slot_len(slot) > 0), 0);
+        let (mut at, mut seen) = ((self.slot_len(slot) > 0).then_some(start), 0);
         while let Some(position) = at.filter(|position| HashSlot::at(*position) == slot) {
             if seen >= count.max(1) {
                 return Cursor(position >> CURSOR_SHIFT);

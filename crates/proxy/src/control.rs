@@ -2,7 +2,6 @@
 //! node reports the client whose request stalls or crashes it.
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::io;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -78,7 +77,7 @@ impl Confirmations {
 }
 
 /// Sends the confirmations of a thread to whichever node is the primary. Their channel also keeps the link of that thread open.
-pub(crate) async fn confirm(follower: &Follower, worker: &Worker) -> Infallible {
+pub(crate) async fn confirm(follower: &Follower, worker: &Worker) -> ! {
     follow(
         follower,
         &worker.shared,
@@ -89,7 +88,7 @@ pub(crate) async fn confirm(follower: &Follower, worker: &Worker) -> Infallible 
 }
 
 /// Reads the reports of whichever node is the primary.
-pub(crate) async fn watch(follower: &Follower, shared: &Shared) -> Infallible {
+pub(crate) async fn watch(follower: &Follower, shared: &Shared) -> ! {
     let disconnected = || shared.suspects().disconnected(shared.clock.mono());
     follow(follower, shared, async |node| read_reports(node, shared, &shared.suspects).await, disconnected)
         .await
@@ -99,9 +98,9 @@ pub(crate) async fn watch(follower: &Follower, shared: &Shared) -> Infallible {
 async fn follow(
     follower: &Follower,
     shared: &Shared,
-    serve: impl AsyncFn(&Address) -> io::Result<Infallible>,
+    serve: impl AsyncFn(&Address) -> io::Result<!>,
     left: impl Fn(),
-) -> Infallible {
+) -> ! {
     let mut primary = follower.primary.subscribe();
     loop {
         let address = primary.borrow_and_update().clone();
@@ -120,10 +119,7 @@ async fn follow(
 
 /// Opens a connection again whenever it has ended, so that the clients do not take all of `maxclients` meanwhile. The sessions
 /// report why a node cannot be reached.
-pub(crate) async fn keep<F: Future<Output = io::Result<Infallible>>>(
-    shared: &Shared,
-    serve: impl Fn() -> F,
-) -> Infallible {
+pub(crate) async fn keep<F: Future<Output = io::Result<!>>>(shared: &Shared, serve: impl Fn() -> F) -> ! {
     let (clock, mut pause) = (shared.clock, MIN_PAUSE);
     loop {
         let began = clock.mono();
@@ -138,7 +134,7 @@ pub(crate) async fn read_reports(
     node: &Address,
     shared: &Shared,
     suspects: &Mutex<Suspects>,
-) -> io::Result<Infallible> {
+) -> io::Result<!> {
     let (mut stream, mut input) =
         (timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await??, [0; 256]);
     stream.write_all(WATCH).await?;
@@ -155,7 +151,7 @@ pub(crate) async fn send_confirmations(
     node: &Address,
     worker: &Worker,
     confirmations: &Confirmations,
-) -> io::Result<Infallible> {
+) -> io::Result<!> {
     let (Worker { shared, pool, .. }, mut input) = (worker, [0; 256]);
     let dialer = Dialer { connector: connector(shared), entry: None };
     let mut stream = timeout(DIAL_TIMEOUT, dialer.open_shared(node, pool)).await??;

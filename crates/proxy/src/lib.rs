@@ -23,7 +23,6 @@ mod relaying;
 mod session;
 mod workers;
 
-use std::convert::Infallible;
 use std::fmt::Display;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
@@ -297,12 +296,8 @@ fn listen_on_socket(config: &ServerConfig) -> Result<UnixListener> {
 }
 
 /// Calls `accept` for each client of a listener.
-async fn accept_all<L>(
-    listener: Option<L>,
-    log: Log,
-    accept: impl AsyncFn(&L) -> io::Result<()>,
-) -> Infallible {
-    let Some(listener) = listener else { return std::future::pending().await };
+async fn accept_all<L>(listener: Option<L>, log: Log, accept: impl AsyncFn(&L) -> io::Result<()>) -> ! {
+    let Some(listener) = listener else { std::future::pending().await };
     let mut last_failure = None;
     loop {
         let Err(error) = accept(&listener).await else { continue };
@@ -313,7 +308,7 @@ async fn accept_all<L>(
     }
 }
 
-async fn follow_certificate(config: &ServerConfig, current: &tls::Current) -> Infallible {
+async fn follow_certificate(config: &ServerConfig, current: &tls::Current) -> ! {
     let mut watch = tls::Watch::new(config);
     loop {
         sleep(Duration::from_secs(1)).await;

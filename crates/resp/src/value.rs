@@ -88,7 +88,9 @@ impl Value {
                 pairs.iter().find(|(k, _)| k.as_bytes() == Some(name.as_bytes())).map(|(_, v)| v)
             }
             Value::Array(items) => items
-                .chunks_exact(2)
+                .as_chunks::<2>()
+                .0
+                .iter()
                 .find(|pair| pair[0].as_bytes() == Some(name.as_bytes()))
                 .map(|pair| &pair[1]),
             _ => None,

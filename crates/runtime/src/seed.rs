@@ -1,7 +1,7 @@
 //! Random bytes and seeds from the operating system, the only source of randomness for the cores.
 
-use rand::TryRngCore;
-use rand::rngs::OsRng;
+use rand::TryRng;
+use rand::rngs::SysRng;
 use std::io;
 
 /// Fills `out` with random bytes.
@@ -9,7 +9,7 @@ use std::io;
 /// # Errors
 /// If the operating system cannot provide them.
 pub fn fill(out: &mut [u8]) -> io::Result<()> {
-    OsRng.try_fill_bytes(out).map_err(|error| io::Error::other(format!("no random bytes: {error}")))
+    SysRng.try_fill_bytes(out).map_err(|error| io::Error::other(format!("no random bytes: {error}")))
 }
 
 /// Returns a seed for a core's random generator.

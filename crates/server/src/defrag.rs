@@ -1,11 +1,11 @@
 //! The thread that defragments the node's memory, and what it needs of jemalloc.
 
-use crate::host;
 use crate::shared_node::SharedNode;
+use crate::{host, jemalloc};
 use std::sync::Arc;
 use std::thread::{self, Thread};
 use tanist_node::SparseSizes;
-use tikv_jemalloc_ctl::{Access, AsName, Result};
+use tikv_jemalloc_ctl::Result;
 
 /// All threads share one arena. With one for each, keys would move into new slabs instead of the gaps in the old ones.
 // SAFETY: jemalloc declares this symbol as a weak pointer to a C string, for programs to define.
@@ -38,7 +38,7 @@ impl Defragmenter {
 
 fn run(shared: &SharedNode) {
     // The cache would hand each freed place to the next allocation.
-    if let Err(why) = b"thread.tcache.enabled\0".name().write(false) {
+    if let Err(why) = jemalloc::disable_thread_cache() {
         return tracing::warn!("Can't defragment memory: {why}");
     }
     loop {
@@ -54,14 +54,12 @@ fn run(shared: &SharedNode) {
 
 /// Reads the statistics of the last epoch.
 fn sparse_sizes() -> Result<SparseSizes> {
-    let count = |name: String| -> Result<usize> { name.as_bytes().name().read() };
-    let (mut sizes, bins): (_, u32) = (SparseSizes::default(), b"arenas.nbins\0".name().read()?);
-    for bin in 0..bins {
-        let per_slab: u32 = format!("arenas.bin.{bin}.nregs\0").as_bytes().name().read()?;
-        let places = count(format!("stats.arenas.0.bins.{bin}.curslabs\0"))? * per_slab as usize;
-        let unused = places.saturating_sub(count(format!("stats.arenas.0.bins.{bin}.curregs\0"))?);
-        if unused > per_slab as usize && unused * SPARSE_FROM > places {
-            sizes.insert(count(format!("arenas.bin.{bin}.size\0"))?);
+    let mut sizes = SparseSizes::default();
+    for bin in jemalloc::bins()? {
+        let places = bin.slabs * bin.per_slab;
+        let unused = places.saturating_sub(bin.used);
+        if unused > bin.per_slab && unused * SPARSE_FROM > places {
+            sizes.insert(bin.size);
         }
     }
     Ok(sizes)
@@ -69,10 +67,7 @@ fn sparse_sizes() -> Result<SparseSizes> {
 
 /// Returns the bytes of the page that each large allocation has for a random offset, as of the last epoch.
 pub(crate) fn padding() -> Result<u64> {
-    let page: usize = b"arenas.page\0".name().read()?;
-    let made: u64 = b"stats.arenas.0.large.nmalloc\0".name().read()?;
-    let freed: u64 = b"stats.arenas.0.large.ndalloc\0".name().read()?;
-    Ok(made.saturating_sub(freed) * page as u64)
+    Ok(jemalloc::large_allocations()? * jemalloc::page_size()? as u64)
 }
 
 #[cfg(test)]

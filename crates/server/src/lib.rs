@@ -35,6 +35,7 @@ mod files;
 mod heartbeats;
 mod host;
 mod io;
+mod jemalloc;
 mod links;
 mod mailbox;
 mod memory;

@@ -37,13 +37,11 @@ use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 
 /// The `tanist-server` program. `args` start with the program name. The exit status is zero after a clean shutdown.
-#[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
     main_with(args, || ())
 }
 
 /// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
-#[must_use]
 pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
     let mut args = args.into_iter().map(|a| lossless::text(a.as_bytes()));
     let (program, args) = (args.next().unwrap_or_default(), Vec::from_iter(args));

@@ -1,7 +1,7 @@
 //! Random numbers for the cores: a fixed algorithm, seeded by the shell or the simulator.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 use std::time::Duration;
 
 /// xoshiro256++ (Blackman and Vigna, 2019): the same seed gives the same numbers on every platform and

@@ -89,9 +89,9 @@ impl SlotSet {
     pub fn insert_range(&mut self, range: SlotRange) {
         self.words.resize(WORDS, 0);
         let (first, last) = (range.first.index(), range.last.index());
-        for at in first / 64..=last / 64 {
+        for (at, word) in self.words.iter_mut().enumerate().take(last / 64 + 1).skip(first / 64) {
             let (low, high) = (first.saturating_sub(at * 64), (last - at * 64).min(63));
-            self.words[at] |= u64::MAX << low & u64::MAX >> (63 - high);
+            *word |= u64::MAX << low & u64::MAX >> (63 - high);
         }
     }
 

@@ -48,7 +48,7 @@ impl Trace {
         let line = format!("{:>9} {text}", micros(at));
         self.lines += 1;
         // FNV-1a: the same on all platforms and versions.
-        for b in line.bytes().chain([b'\n']) {
+        for b in line.bytes().chain(*b"\n") {
             self.hash = (self.hash ^ u64::from(b)).wrapping_mul(0x0100_0000_01b3);
         }
         if self.tracing == Tracing::Print {

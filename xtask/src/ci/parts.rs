@@ -233,9 +233,6 @@ pub(super) const PARTS: &[Part] = &[
         isolated("actionlint", "actionlint"),
         isolated("shellcheck", "shellcheck .ci/* .cargo/rustc"),
     ]),
-    full("rust", &[
-        computes("oldest supported version", "cargo check --locked --package tanist --target-dir $CARGO_TARGET_DIR/oldest-rust"),
-    ]),
     full("sanitizer", &[
         listens("crates with unsafe", ".ci/sanitize").after("sanitized"),
     ]),

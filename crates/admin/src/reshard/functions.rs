@@ -38,8 +38,9 @@ impl Worker {
             return Ok(Libraries::new());
         }
         let library = |entry| {
-            let field =
-                |name| items(entry).chunks_exact(2).find(|pair| text(&pair[0]).as_deref() == Some(name));
+            let field = |name| {
+                items(entry).as_chunks::<2>().0.iter().find(|pair| text(&pair[0]).as_deref() == Some(name))
+            };
             let Value::Bulk(code) = &field("library_code")?[1] else { return None };
             Some((text(&field("library_name")?[1])?, code.to_vec()))
         };

@@ -96,8 +96,12 @@ impl Archive {
             (from / PER_DIRECTORY..=to / PER_DIRECTORY).map(|index| Segment::directory(timeline, index));
         let stored = self.store.list_all(dirs)?.into_iter().filter_map(|object| {
             let (first, last) = Segment::numbers(&object.name)?.into_inner();
-            Some(Stored { name: object.name, first, last, size: object.size })
-                .filter(|_| first <= to && from <= last)
+            (first <= to && from <= last).then_some(Stored {
+                name: object.name,
+                first,
+                last,
+                size: object.size,
+            })
         });
         let mut all = Vec::from_iter(stored);
         all.sort_by_key(|one| (one.first, Reverse(one.last)));

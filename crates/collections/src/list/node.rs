@@ -227,7 +227,7 @@ impl Node {
         // The format stores the length in 32 bits.
         let bytes = (MIN_COMPRESSED..u32::MAX as usize)
             .contains(&raw.len())
-            .then(|| lz4_flex::compress_prepend_size(raw))?;
+            .then(|| lz4_flex::block::compress_prepend_size(raw))?;
         let is_smaller = size_class(bytes.len() + HEADER) < self.inner().allocated();
         is_smaller.then(|| Node::Compressed {
             bytes: Plain::new(&bytes),
@@ -249,7 +249,8 @@ impl Node {
 
 #[cold]
 fn expand(bytes: &Plain, is_plain: bool) -> ListNode<'static> {
-    let raw = lz4_flex::decompress_size_prepended(bytes.bytes()).expect("this process has compressed it");
+    let raw =
+        lz4_flex::block::decompress_size_prepended(bytes.bytes()).expect("this process has compressed it");
     match is_plain {
         true => ListNode::Plain(Cow::Owned(raw)),
         false => ListNode::Packed(Cow::Owned(Listpack::from_bytes(&raw).expect("it was a listpack"))),

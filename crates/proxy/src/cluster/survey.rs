@@ -1,7 +1,6 @@
 //! Asks all nodes of a cluster for their reports, each in a task of its own, so that a lost one delays nothing.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -90,7 +89,7 @@ impl Cluster {
 }
 
 /// Keeps a task for each node of the survey.
-pub(crate) async fn follow(cluster: Arc<Cluster>, shared: Arc<Shared>) -> Infallible {
+pub(crate) async fn follow(cluster: Arc<Cluster>, shared: Arc<Shared>) -> ! {
     let mut tasks = BTreeMap::new();
     loop {
         let mut former = std::mem::take(&mut tasks);
@@ -107,7 +106,7 @@ pub(crate) async fn follow(cluster: Arc<Cluster>, shared: Arc<Shared>) -> Infall
 }
 
 /// Follows one node. Each new failure is printed once.
-async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) -> Infallible {
+async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) -> ! {
     let (mut account, mut reported) = (cluster.given.account.clone(), String::new());
     loop {
         let Err(error) = ask(&node, &account, &cluster, &shared).await;
@@ -131,7 +130,7 @@ async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) 
     }
 }
 
-async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shared) -> Result<Infallible> {
+async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shared) -> Result<!> {
     let dialed = timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await;
     let mut connection = Connection { stream: dialed.map_err(io::Error::from)??, decoder: Decoder::new() };
     // A node that needs no password refuses one, so a failed login counts only if the request fails too.

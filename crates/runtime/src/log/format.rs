@@ -117,7 +117,7 @@ impl Line {
     }
 
     fn timestamp(&self) -> String {
-        let local = || self.time.to_zoned(jiff::tz::TimeZone::system());
+        let local = || self.time.to_zoned_datetime(jiff::tz::TimeZone::system());
         match self.timestamps {
             LogTimestamp::Legacy => local().strftime("%d %b %Y %H:%M:%S.%3f").to_string(),
             LogTimestamp::Iso8601 => local().strftime("%Y-%m-%dT%H:%M:%S.%3f%:z").to_string(),

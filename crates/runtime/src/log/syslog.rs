@@ -43,7 +43,7 @@ impl Syslog {
             LogLevel::Notice => 5,
             LogLevel::Warning | LogLevel::Nothing => 4,
         };
-        let time = time.to_zoned(jiff::tz::TimeZone::system()).strftime("%b %e %H:%M:%S");
+        let time = time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%b %e %H:%M:%S");
         let (priority, ident, pid) =
             (facility * 8 + severity, lossless::shown(&self.ident), std::process::id());
         let mut message =

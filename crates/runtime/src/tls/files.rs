@@ -67,7 +67,7 @@ impl Validity {
 /// Formats a time for messages: `2026-12-23 04:20:00 UTC`.
 pub(super) fn date(time: SystemTime) -> String {
     match Timestamp::try_from(time) {
-        Ok(time) => time.to_zoned(TimeZone::UTC).strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
+        Ok(time) => time.to_zoned_datetime(TimeZone::UTC).strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
         Err(_) => "a date that cannot be shown".to_owned(),
     }
 }

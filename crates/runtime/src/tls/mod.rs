@@ -164,7 +164,7 @@ impl Tls {
             authority,
         };
         let checks_clients = config.tls_replication && config.tls_auth_clients != TlsAuthClients::No;
-        let outgoing = Some(client_identity.as_ref().unwrap_or(&identity)).filter(|_| checks_clients);
+        let outgoing = checks_clients.then(|| client_identity.as_ref().unwrap_or(&identity));
         let unfit = outgoing.and_then(|own| own.unfit_for_clients.clone());
         let weak = identity.warning.clone().or_else(|| outgoing?.warning.clone());
         let links = config.tls_replication.then(|| Links { checks_clients, problem: unfit.clone().or(weak) });

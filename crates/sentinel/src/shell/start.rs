@@ -36,13 +36,11 @@ const OTHER_FILES: u32 = 128;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Runs a sentinel until it exits. `args` starts with the program name.
-#[must_use]
 pub fn main(args: Vec<String>) -> ExitCode {
     main_with(args, || {})
 }
 
 /// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
-#[must_use]
 pub fn main_with(args: Vec<String>, on_start: impl FnOnce()) -> ExitCode {
     match args.get(1).map(String::as_str) {
         Some("-v" | "--version") => {

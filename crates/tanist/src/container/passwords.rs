@@ -124,14 +124,14 @@ impl Follower {
         let (mut of_accepting, mut of_sending) = (Obstacle::default(), Obstacle::default());
         let (mut newcomer, mut of_joining) =
             ((self.kind == Kind::Node).then(Announcement::default), Obstacle::default());
-        for reads in 0.. {
+        for read in (0..READS_PER_QUESTION).cycle() {
             of_accepting.note(self.accept().context("Cannot accept the new password"));
             if let Some(announcement) = &mut newcomer {
                 let joined = self.join(announcement);
                 newcomer.take_if(|_| joined.is_ok());
                 of_joining.note(joined.context("Not ready until all nodes accept the password of this one"));
             }
-            if reads % READS_PER_QUESTION == 0 {
+            if read == 0 {
                 of_sending.note(self.send().context("Still logging in with the former password"));
             }
             sleep(INTERVAL);

@@ -153,9 +153,7 @@ pub(crate) fn check_restarts(mut group: Group) {
         group.call(0, &["GET", "k"]).as_deref() == Some("2")
     });
 
-    for member in 0..6 {
-        group.members[member].kill();
-    }
+    group.members[..6].iter_mut().for_each(|member| member.kill());
     for member in 0..6 {
         group.members[member] = group.run(member);
     }

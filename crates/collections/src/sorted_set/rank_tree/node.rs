@@ -172,11 +172,11 @@ impl Inner {
     /// the last child.
     fn child_of(&self, mut rank: usize) -> (usize, usize) {
         let last = self.children.len() - 1;
-        for at in 0..last {
-            if rank < self.counts[at] {
+        for (at, count) in self.counts[..last].iter().enumerate() {
+            if rank < *count {
                 return (at, rank);
             }
-            rank -= self.counts[at];
+            rank -= count;
         }
         (last, rank)
     }

@@ -261,7 +261,7 @@ impl Hashes {
 
     fn count(&mut self, dice: &mut Dice, key: &'static str, field: &str, now: i64) -> Step {
         let old = self.live(key, now).get(field).cloned();
-        let (number, end) = old.map_or(("0".into(), None), |(v, end)| (v, end));
+        let (number, end) = old.unwrap_or(("0".into(), None));
         let parsed: Option<i64> = number.parse().ok().filter(|n: &i64| n.to_string() == number);
         if dice.one_in(3) {
             // Sums of small halves are exact.
