@@ -42,6 +42,10 @@ impl Rng {
 
     /// Fills `out` with random bytes.
     pub fn fill(&mut self, out: &mut [u8]) {
-        self.0.fill_bytes(out);
+        // The crate's own way to fill the last bytes differs between its versions.
+        for part in out.chunks_mut(8) {
+            let word = self.next_u64() >> if part.len() <= 4 { 32 } else { 0 };
+            part.copy_from_slice(&word.to_le_bytes()[..part.len()]);
+        }
     }
 }
