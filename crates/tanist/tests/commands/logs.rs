@@ -1,18 +1,15 @@
 //! The log messages that an operator reads after a failover.
 
-use crate::support::{GroupDir, succeeds, text};
+use crate::support::{GroupDir, text};
 
 #[test]
 fn logs_of_failovers_name_members_by_their_addresses() {
-    for (name, options) in [("logs-3", "--nodes 3"), ("logs-2", "--nodes 2"), ("logs-shards", "--shards 2")] {
-        let dir = GroupDir::new(name);
-        let sentinels = if name == "logs-shards" {
-            String::new()
-        } else {
-            format!(" --sentinel-port {}", dir.sentinel_port)
+    for name in ["logs-3", "logs-2", "logs-shards"] {
+        let dir = match name {
+            "logs-3" => GroupDir::started(name, &["--quorum-commit"]),
+            "logs-2" => GroupDir::started(name, &["--quorum-commit", "--nodes=2"]),
+            _ => GroupDir::cluster(name, &["--quorum-commit"]),
         };
-        let up = format!("up --detach --quorum-commit {options} --port {}{sentinels}", dir.port);
-        succeeds(dir.run(&Vec::from_iter(up.split(' '))), "ready");
         let drill = dir.run(&["drill", "hang", "--rate", "100"]);
         assert!(drill.status.success(), "{}", text(&drill));
         let members = std::fs::read_dir(&dir.path).unwrap().map(|entry| entry.unwrap().path());

@@ -54,17 +54,7 @@ fn one_command_gives_a_migrated_group_the_settings_of_a_new_one_for_good() {
 
 #[test]
 fn cluster_is_repaired_too_but_gets_quorum_commit_only_on_request() {
-    let dir = GroupDir::new("shards");
-    let node = |port| {
-        format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
-    };
-    let topology = dir.parent.join("topology");
-    std::fs::write(&topology, format!("shards 2\n{}", String::from_iter((dir.port..dir.port + 4).map(node))))
-        .unwrap();
-    succeeds(
-        dir.run(&[&["up", "--detach", "--topology", topology.to_str().unwrap()], &MIGRATED[..]].concat()),
-        "ready",
-    );
+    let dir = GroupDir::cluster("shards", &MIGRATED);
     let settings = |name| Vec::from_iter((dir.port..dir.port + 4).map(|port| setting(port, name)));
     let output = text(&dir.run(&["doctor", "--fix", "--yes"]));
     assert_eq!(settings("cluster-silent-after"), ["300"; 4], "{output}");

@@ -90,6 +90,22 @@ impl GroupDir {
         dir
     }
 
+    /// Starts two shards of two nodes. Their bus uses reserved ports too, because the usual ones may be those of clients.
+    pub(crate) fn cluster(name: &str, options: &[&str]) -> GroupDir {
+        let dir = GroupDir::new(name);
+        let node = |port| {
+            format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
+        };
+        let (file, nodes) =
+            (dir.parent.join("topology"), String::from_iter((dir.port..dir.port + 4).map(node)));
+        std::fs::write(&file, format!("shards 2\n{nodes}")).unwrap();
+        succeeds(
+            dir.run(&[&["up", "--detach", "--topology", file.to_str().unwrap()], options].concat()),
+            "ready",
+        );
+        dir
+    }
+
     /// Returns another directory for a group with the same ports.
     pub(crate) fn rival(&self, name: &str) -> GroupDir {
         let parent = self.parent.clone();
