@@ -131,10 +131,12 @@ impl World {
         if has_members && leader.answers[index].1.members.is_none() {
             return;
         }
-        let (host, NodeStatus { node_id: node, run_id: run, log_end, .. }) = leader.answers[index];
+        let (host, NodeStatus { node_id: node, run_id: run, log_end, voting, .. }) = leader.answers[index];
         leader.target = Some((host, node));
         let (group, epoch, leader) = (GROUP.into(), leader.epoch, leader.id);
-        let request = PromoteRequest { group, epoch, leader, node, run, log_end, force: false, alone: false };
+        // Like a sentinel, it promotes a node without a vote if the rules have chosen that one.
+        let request =
+            PromoteRequest { group, epoch, leader, node, run, log_end, force: !voting, alone: false };
         self.order_as_leader(host, &Request::Promote(request), number, Command::Promote);
     }
 
