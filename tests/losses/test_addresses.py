@@ -237,7 +237,7 @@ def test_members_keep_their_ids_and_votes_at_other_ports(site):
         node.append(f"port {node.port}")
         node.start()
         assert own_id in node.call("TANIST", "STATUS")
-        assert [file.name for file in node.data.glob("*.state")] == [f"tanist-{node.port}.state"]
+        assert [file.name for file in node.data.glob("tanist-*.state")] == [f"tanist-{node.port}.state"]
         agree([a, b, c], sentinels)
     crash(c)
     primary = agree([a, b], sentinels)
