@@ -578,8 +578,14 @@ impl RoleSearch {
         let order = |r: &ReplicaReport| (!r.has_own_changes && self.has_more(r, own), self.rank(r));
         let longest = reports.iter().filter(|(_, report)| report.restores).max_by_key(|(_, r)| order(r));
         match longest {
-            // It should rather be the primary, and decides by the same rules.
-            Some((_, r)) if r.role == ReplicaRole::Recovering && self.has_more(r, own) && !over => {
+            // It should rather be the primary, and decides by the same rules. With an earlier epoch than this node it may
+            // never become that, and without a timeout both would wait for each other.
+            Some((_, r))
+                if r.role == ReplicaRole::Recovering
+                    && r.epoch >= self.epoch
+                    && self.has_more(r, own)
+                    && !over =>
+            {
                 Verdict::Wait(Awaited::Replicas)
             }
             // Another node was elected since. With that log, this one would be a second primary of its epoch.

@@ -495,6 +495,14 @@ fn node_waits_for_a_restarted_replica_that_has_more() {
 }
 
 #[test]
+fn node_copies_at_once_from_an_idle_replica_of_an_earlier_epoch_that_has_more() {
+    let mut w = World::with_timeout(0, &[REPLICA], None);
+    w.search.epoch = Epoch(1);
+    w.ask(0, |_, _| report(ReplicaRole::Recovering, 7, 101));
+    assert_eq!(w.verdict(0), Verdict::Restore(address(REPLICA)));
+}
+
+#[test]
 fn node_without_answers_resumes_after_the_timeout_or_waits() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| None);
