@@ -26,7 +26,9 @@ impl Node {
         // R10: only the snapshot has the earlier replication ids of the primary.
         let (address, lineage) = (up.address.clone(), Lineage::new(id, Epoch::ZERO, pos));
         let announced = SourceLog { address, lineage, end: pos, consistency: Consistency::Exact };
-        if plan == LoadPlan::FlushFirst && self.must_set_aside(&announced) {
+        // With quorum commit, the old data may be the only other copy of a write, so a broken transfer must not cost it.
+        let has_committed_data = self.log.has_members() && self.data.total_keys() > 0;
+        if plan == LoadPlan::FlushFirst && (has_committed_data || self.must_set_aside(&announced)) {
             plan = LoadPlan::FromFile;
         }
         self.rely_on(&announced);

@@ -205,6 +205,24 @@ fn partly_loaded_data_is_never_served() {
     assert_eq!((c.run(1, "GET old"), c.run(1, "DBSIZE")), ("(nil)".into(), ":300".into()));
 }
 
+#[test]
+fn member_of_quorum_commit_keeps_its_data_until_the_snapshot_has_arrived() {
+    let mut c = Group::new(2);
+    assert_eq!(c.run(0, "CONFIG SET quorum-commit yes repl-backlog-size 16kb"), "OK");
+    c.follow(1, 0);
+    c.advance_ms(100);
+    assert_eq!(c.run(0, "SET old 1"), "OK");
+    c.run(1, "CONFIG SET repl-diskless-load flush-before-load");
+    c.cut(0);
+    // The primary's backlog no longer has the replica's position.
+    let world = &mut c.members[0].world;
+    let writer = world.connect();
+    (0..3000).for_each(|i| _ = world.replies(writer, &format!("SET new{i} {}", "x".repeat(100))));
+    c.members.iter_mut().for_each(|member| member.world.advance_ms(999));
+    run_until_partly_received(&mut c);
+    assert_eq!(query(&mut c, "GET old"), "1");
+}
+
 /// A replica that is loading stores no writes yet.
 #[test]
 fn replica_is_online_only_after_loading() {
