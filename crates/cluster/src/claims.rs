@@ -87,6 +87,17 @@ impl Claims {
         self.0.iter().filter(|(_, own)| *own >= generation).map(|(range, _)| *range).collect()
     }
 
+    pub(crate) fn slots(&self) -> SlotSet {
+        self.0.iter().map(|(range, _)| *range).collect()
+    }
+
+    /// Returns the claims for which `keep` is true.
+    pub(crate) fn filter(&self, keep: impl Fn(HashSlot, Generation) -> bool) -> Claims {
+        let single =
+            |(slot, claim)| (SlotRange { first: slot, last: slot }, keep(slot, claim).then_some(claim));
+        Claims::of(self.iter().map(single).filter(|(_, claim)| claim.is_some()))
+    }
+
     pub(crate) fn ranges(&self) -> impl Iterator<Item = (SlotRange, Generation)> {
         self.0.iter().copied()
     }

@@ -170,6 +170,7 @@ impl Cluster {
             (Purpose::Control, Message::Record(record)) => self.merge_record(*record, now),
             (Purpose::Control, Message::Ban(node, ban)) => self.merge_ban(node, ban, now),
             (Purpose::Control, Message::Ping { digest, suspects, repair }) => {
+                self.remind_before_pong(id, other.node);
                 let own = self.digest();
                 match repair {
                     _ if digest == own => self.bus.send(id, [self.pong_message(own)]),
@@ -184,7 +185,7 @@ impl Cluster {
             (Purpose::Votes, Message::Votes(shard, bytes)) => {
                 self.votes_received(id, other.node, shard, &bytes, now.mono)?
             }
-            (Purpose::Control, Message::Notice(notice)) => self.notice_received(other.node, notice),
+            (Purpose::Control, Message::Notice(notice)) => self.notice_received(other.node, notice, now),
             (Purpose::Move, Message::Transfer(transfer)) => {
                 self.transfer_received(id, other.node, transfer, now)?
             }

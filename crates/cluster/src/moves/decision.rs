@@ -3,9 +3,9 @@
 
 use super::jobs::{Direction, JobState, name_slots};
 use super::ledger::{Extent, Handover, Side};
-use super::message::Notice;
+use super::message::{Durability, Notice};
 use super::routes::Wait;
-use super::{MAX_NOTICES, REMINDER, Store};
+use super::{MAX_NOTICES, REMINDER, Snapshots, Store};
 use crate::bus::Level;
 use crate::claims::{Claims, Generation};
 use crate::cluster::Cluster;
@@ -46,10 +46,13 @@ impl Cluster {
                     named(ready, id).into_iter().for_each(|ready| self.abort_ready(&ready, store, now))
                 }
                 // The map from the file may lack later claims. The source repeats its notice.
-                Notice::Owned(_) if !self.is_informed() => {}
-                Notice::Owned(id) => {
-                    named(released, id).into_iter().for_each(|released| self.finish(&released, store, now))
+                Notice::Owned(..) if !self.is_informed() => {}
+                Notice::Owned(id, durability) => {
+                    if let Some(released) = named(released, id) {
+                        self.finish(&released, durability, store, now);
+                    }
                 }
+                Notice::Fate(fate, claims) => self.handle_fate(shard, fate, &claims, store, now),
                 Notice::Lost(id) => {
                     let why = "the target has lost its copy";
                     named(released, id)
@@ -58,13 +61,13 @@ impl Cluster {
                 }
                 Notice::Request(job, slots) => self.handle_request(from, job, slots, now),
                 Notice::Outcome(job, result) => self.handle_outcome(job, result, now),
-                Notice::Query(_) | Notice::Released(_) => {}
+                Notice::Query(_) | Notice::Released(_) | Notice::Kept(_) => {}
             }
         }
     }
 
     /// Whether this node is the primary of one side of a hand-over, and not one from before it.
-    fn speaks_for(&self, side: Side) -> bool {
+    pub(super) fn speaks_for(&self, side: Side) -> bool {
         side.shard == self.map.own.shard && side.epoch <= self.map.own.lead.epoch
     }
 
@@ -100,7 +103,11 @@ impl Cluster {
             self.write_ledger(store, now, |_| ());
         }
         let confirmation = &mut self.moves.term.confirmation;
-        let notice = Notice::Owned(handover.id);
+        let durability = match store.snapshots() {
+            Snapshots::Unneeded => Durability::Final,
+            Snapshots::Working | Snapshots::Failing => Durability::AwaitsSnapshot,
+        };
+        let notice = Notice::Owned(handover.id, durability);
         if confirmation.as_ref().is_none_or(|waiting| waiting.notice != notice) {
             *confirmation = Some(Confirmation { to: from, notice, end: store.progress().end });
             store.request_sync();
@@ -109,7 +116,7 @@ impl Cluster {
 
     /// Sends a notice that the ledger lacks something, after a new entry is committed. That shows that no other node has
     /// become the primary, and that no successor can have more than this log.
-    fn deny(&mut self, to: NodeId, notice: Notice, store: &mut dyn Store, now: Now) {
+    pub(super) fn deny(&mut self, to: NodeId, notice: Notice, store: &mut dyn Store, now: Now) {
         let (denials, denial) = (&mut self.moves.term.denials, (to, notice));
         if denials.len() < MAX_NOTICES && !denials.contains(&denial) {
             denials.push(denial);
@@ -155,14 +162,21 @@ impl Cluster {
 
     /// HO8: the source gives up its keys only now.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn finish(&mut self, handover: &Handover, store: &mut dyn Store, now: Now) {
+    fn finish(&mut self, handover: &Handover, durability: Durability, store: &mut dyn Store, now: Now) {
         // HO10: a restored log can have the release of slots that have come back since.
         let given =
             handover.slots.without(&self.map.own.claims.since(Generation::after(Some(handover.generation))));
         self.write_ledger(store, now, |ledger| {
             (ledger.released, ledger.gone, ledger.stale) =
                 (None, handover.claims(), ledger.stale.union(&given));
+            if durability == Durability::AwaitsSnapshot {
+                ledger.keep(handover.target, Claims::of_slots(&given, handover.generation));
+            }
         });
+        if durability == Durability::AwaitsSnapshot {
+            // After a restart from an earlier snapshot, it could neither give these keys back nor delete them.
+            store.request_sync();
+        }
         self.bus.log(Level::Notice, format!("This node has handed over {}.", name_slots(&handover.slots)));
         self.note_moved(Direction::Export, &handover.slots, now);
     }

@@ -246,6 +246,7 @@ impl Cluster {
         self.write_ledger(store, now, |ledger| {
             (ledger.import, ledger.stale) =
                 (Some((handover.clone(), Extent::Copying)), ledger.stale.union(&used));
+            ledger.stop_keeping(&handover.slots);
         });
         store.begin_import();
         self.moves.term.import = Some(Box::new(Import {

@@ -275,7 +275,7 @@ impl Cluster {
 
     /// Ends the jobs whose slots have moved and whose keys are deleted, and the imports whose source has disappeared.
     pub(super) fn end_finished_jobs(&mut self, now: Now) {
-        let (stale, timeout) = (self.ledger().stale.clone(), self.silence_timeout() + super::PATIENCE);
+        let (stale, timeout) = (self.unpurged_slots(), self.silence_timeout() + super::PATIENCE);
         for at in 0..self.moves.jobs.running.len() {
             let job = &self.moves.jobs.running[at];
             if job.is_requested

@@ -4,7 +4,8 @@
 //! same form as a whole ledger. Its `gained` and `gone` slots are added to the earlier ones, and the rest replaces them.
 //!
 //! ```text
-//! tanist-slots SHARD [copying=HANDOVER] [ready=HANDOVER] [released=HANDOVER] [stale=SLOTS] [gained=CLAIMS] [gone=CLAIMS]
+//! tanist-slots SHARD [copying=HANDOVER] [ready=HANDOVER] [released=HANDOVER] [stale=SLOTS]
+//!     [gained=CLAIMS] [gone=CLAIMS] [kept=TARGET-SHARD:EPOCH/CLAIMS ...]
 //! HANDOVER: ID/SOURCE-SHARD:EPOCH/TARGET-SHARD:EPOCH/GENERATION/SLOTS
 //! ```
 
@@ -27,6 +28,19 @@ pub(crate) struct Side {
     pub(crate) epoch: Epoch,
 }
 
+impl Side {
+    fn parse(text: &str) -> Option<Side> {
+        let (shard, epoch) = text.split_once(':')?;
+        Some(Side { shard: shard.parse().ok()?, epoch: Epoch(epoch.parse().ok()?) })
+    }
+}
+
+impl fmt::Display for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.shard, self.epoch)
+    }
+}
+
 /// One attempt to pass some slots to another shard. It succeeds or fails as a whole.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Handover {
@@ -47,14 +61,10 @@ impl Handover {
         let [id, source, target, generation, slots] = text.splitn(5, '/').collect::<Vec<_>>()[..] else {
             return None;
         };
-        let side = |text: &str| {
-            let (shard, epoch) = text.split_once(':')?;
-            Some(Side { shard: shard.parse().ok()?, epoch: Epoch(epoch.parse().ok()?) })
-        };
         Some(Handover {
             id: id.parse().ok()?,
-            source: side(source)?,
-            target: side(target)?,
+            source: Side::parse(source)?,
+            target: Side::parse(target)?,
             generation: Generation(generation.parse().ok()?),
             slots: SlotSet::parse(slots).filter(|slots| !slots.is_empty())?,
         })
@@ -64,11 +74,28 @@ impl Handover {
 impl fmt::Display for Handover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Handover { id, source, target, generation, slots } = self;
-        write!(
-            f,
-            "{id}/{}:{}/{}:{}/{}/{slots}",
-            source.shard, source.epoch, target.shard, target.epoch, generation.0
-        )
+        write!(f, "{id}/{source}/{target}/{}/{slots}", generation.0)
+    }
+}
+
+/// The slots that another shard has received and not saved yet, each with the generation of its hand-over.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Kept {
+    /// It has the epoch of the last of these hand-overs.
+    pub(crate) target: Side,
+    pub(crate) claims: Claims,
+}
+
+impl Kept {
+    pub(crate) fn parse(text: &str) -> Option<Kept> {
+        let (target, claims) = text.split_once('/')?;
+        Some(Kept { target: Side::parse(target)?, claims: Claims::parse(claims)? })
+    }
+}
+
+impl fmt::Display for Kept {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.target, self.claims)
     }
 }
 
@@ -91,6 +118,8 @@ pub(crate) struct Ledger {
     pub(crate) released: Option<Handover>,
     /// The slots whose keys are being deleted.
     pub(crate) stale: SlotSet,
+    /// The stale slots whose deletion must not begin yet, once for each target. Earlier versions ignore this.
+    pub(crate) kept: Vec<Kept>,
     /// The generation with which the shard has last received each slot.
     pub(crate) gained: Claims,
     /// The generation up to which the shard has given up each slot.
@@ -103,6 +132,7 @@ impl Ledger {
         import: None,
         released: None,
         stale: SlotSet::new(),
+        kept: Vec::new(),
         gained: Claims::new(),
         gone: Claims::new(),
     };
@@ -110,7 +140,7 @@ impl Ledger {
     /// Returns an entry of a shard that changes nothing.
     pub(crate) fn next_entry(&self, shard: ShardId) -> Ledger {
         let (import, released, stale) = (self.import.clone(), self.released.clone(), self.stale.clone());
-        Ledger { shard: Some(shard), import, released, stale, ..Ledger::EMPTY }
+        Ledger { shard: Some(shard), import, released, stale, kept: self.kept.clone(), ..Ledger::EMPTY }
     }
 
     pub(crate) fn apply(&mut self, entry: Ledger) {
@@ -128,6 +158,7 @@ impl Ledger {
         self.gained.change(HashSlot::all().filter(|slot| !served.contains(*slot)).map(|slot| (slot, None)));
         self.gone.change(served.iter().map(|slot| (slot, None)));
         self.stale = self.stale.without(&served);
+        self.kept.clear();
         let within = |handover: Handover, slots: SlotSet| {
             Some(Handover { slots: handover.slots.intersection(&slots), ..handover })
                 .filter(|rest| !rest.slots.is_empty())
@@ -141,6 +172,37 @@ impl Ledger {
             let others = import.slots.without(&served);
             self.import = within(import, others).map(|rest| (rest, Extent::Copying));
         }
+    }
+
+    /// Delays the deletion of slots that `target` has received with these claims.
+    pub(crate) fn keep(&mut self, target: Side, mut claims: Claims) {
+        for earlier in self.kept.extract_if(.., |kept| kept.target.shard == target.shard) {
+            claims.raise(&earlier.claims);
+        }
+        self.kept.extend((!claims.is_empty()).then_some(Kept { target, claims }));
+    }
+
+    pub(crate) fn kept_for(&self, target: ShardId) -> Option<&Kept> {
+        self.kept.iter().find(|kept| kept.target.shard == target)
+    }
+
+    /// Lets the deletion of these slots begin, if they are stale.
+    pub(crate) fn stop_keeping(&mut self, slots: &SlotSet) {
+        self.kept.retain_mut(|kept| {
+            kept.claims = kept.claims.filter(|slot, _| !slots.contains(slot));
+            !kept.claims.is_empty()
+        });
+    }
+
+    /// Makes the keys of kept slots ordinary ones, which are neither hidden nor deleted.
+    pub(crate) fn uncover(&mut self, slots: &SlotSet) {
+        self.stop_keeping(slots);
+        self.stale = self.stale.without(slots);
+    }
+
+    /// Returns the stale slots whose keys may be deleted.
+    pub(crate) fn purgeable(&self) -> SlotSet {
+        self.kept.iter().fold(self.stale.clone(), |rest, kept| rest.without(&kept.claims.slots()))
     }
 
     /// The import that waits for the decision of its source.
@@ -170,6 +232,7 @@ impl Ledger {
                 ("ready", text) => ledger.import = Some((Handover::parse(text)?, Extent::Ready)),
                 ("released", text) => ledger.released = Some(Handover::parse(text)?),
                 ("stale", text) => ledger.stale = SlotSet::parse(text)?,
+                ("kept", text) => ledger.kept.push(Kept::parse(text)?),
                 ("gained", text) => ledger.gained = Claims::parse(text)?,
                 ("gone", text) => ledger.gone = Claims::parse(text)?,
                 _ => {}
@@ -192,7 +255,8 @@ impl Ledger {
             (!self.gained.is_empty()).then(|| format!("gained={}", self.gained)),
             (!self.gone.is_empty()).then(|| format!("gone={}", self.gone)),
         ];
-        Some(words.into_iter().flatten().collect::<Vec<_>>().join(" "))
+        let kept = self.kept.iter().map(|kept| format!("kept={kept}"));
+        Some(words.into_iter().flatten().chain(kept).collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -216,7 +280,7 @@ mod tests {
         let handover = |slots| format!("{id}/{id}:2/{id}:0/2/{slots}");
         let own = Claims::parse("0:1,1:3,5:1,8:1").unwrap();
         let fields = format!(
-            "released={} copying={} stale=5-6 gained=7-8:4 gone=4-5:2",
+            "released={} copying={} stale=5-6 kept={id}:0/6:2 gained=7-8:4 gone=4-5:2",
             handover("0-2"),
             handover("8-9")
         );
@@ -231,8 +295,10 @@ mod tests {
     fn entry_replaces_the_running_handovers_and_adds_to_the_finished_ones_of_its_shard() {
         let id = "1".repeat(40);
         let handover = format!("{id}/{id}:2/{id}:0/3/5-9,20");
-        let mut ledger =
-            entry('a', &format!("ready={handover} released={handover} stale=7 gained=0-9:2 later=x"));
+        let mut ledger = entry(
+            'a',
+            &format!("ready={handover} released={handover} stale=7 kept={id}:4/7:2 gained=0-9:2 later=x"),
+        );
         assert_eq!(Ledger::parse(ledger.encode().unwrap().as_bytes()).as_ref(), Some(&ledger));
         ledger.apply(entry('a', "gained=5-12:1 gone=3:4"));
         assert_eq!(ledger, entry('a', "gained=0-9:2,10-12:1 gone=3:4"));

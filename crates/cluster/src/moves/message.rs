@@ -1,8 +1,9 @@
 //! The messages of moves. Each is `MOVE`, a verb and its arguments.
 
 use super::jobs::JobId;
-use super::ledger::{Handover, HandoverId};
-use crate::claims::Generation;
+use super::kept::Fate;
+use super::ledger::{Handover, HandoverId, Kept};
+use crate::claims::{Claims, Generation};
 use crate::message::{Message, parsed, text};
 use tanist_resp::{Args, encode_command};
 use tanist_types::{SlotSet, UnixMs};
@@ -60,6 +61,26 @@ pub(crate) enum Transfer {
     Ready,
 }
 
+/// Whether the source may delete the keys of slots that the target owns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Durability {
+    /// It may: the append-only file of the target has them, or the target keeps no files.
+    Final,
+    /// Not before the next snapshot of the target. Earlier versions neither send nor read this.
+    AwaitsSnapshot,
+}
+
+impl Fate {
+    fn verb(self) -> &'static str {
+        match self {
+            Fate::Saved => "SAVED",
+            Fate::Unsaved => "UNSAVED",
+            Fate::Returned => "RETURNED",
+            Fate::Superseded => "SUPERSEDED",
+        }
+    }
+}
+
 /// A message between two primaries. It may be lost, repeated or late, and may reach a successor.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Notice {
@@ -69,8 +90,12 @@ pub(crate) enum Notice {
     Released(Handover),
     /// The source has not released the slots, and never will.
     Aborted(HandoverId),
-    /// The target has stored that it owns the slots, so the source may delete their keys.
-    Owned(HandoverId),
+    /// The target has stored that it owns the slots.
+    Owned(HandoverId, Durability),
+    /// The source still has the keys of these slots.
+    Kept(Kept),
+    /// What has become of those keys on the target.
+    Fate(Fate, Claims),
     /// The target has lost its copy, so the source must take the slots back.
     Lost(HandoverId),
     /// The target requests that the source run a job.
@@ -111,7 +136,12 @@ impl Notice {
             Notice::Query(handover) => encode(out, "QUERY", &[handover.to_string()]),
             Notice::Released(handover) => encode(out, "RELEASED", &[handover.to_string()]),
             Notice::Aborted(id) => encode(out, "ABORTED", &[id.to_string()]),
-            Notice::Owned(id) => encode(out, "OWNED", &[id.to_string()]),
+            Notice::Owned(id, Durability::Final) => encode(out, "OWNED", &[id.to_string()]),
+            Notice::Owned(id, Durability::AwaitsSnapshot) => {
+                encode(out, "OWNED", &[id.to_string(), "KEEP".to_owned()])
+            }
+            Notice::Kept(kept) => encode(out, "KEPT", &[kept.to_string()]),
+            Notice::Fate(fate, claims) => encode(out, fate.verb(), &[claims.to_string()]),
             Notice::Lost(id) => encode(out, "LOST", &[id.to_string()]),
             Notice::Request(job, slots) => encode(out, "REQUEST", &[job.to_string(), slots.to_string()]),
             Notice::Outcome(job, Ok(())) => encode(out, "SUCCEEDED", &[job.to_string()]),
@@ -125,6 +155,7 @@ pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
     let word = |i| args.get(i);
     let handover = || Handover::parse(text(word(2))?);
     let slots = |at| SlotSet::parse(text(word(at))?);
+    let fate = |fate| Some(Message::Notice(Notice::Fate(fate, Claims::parse(text(word(2))?)?)));
     // A reason goes to the log and into replies.
     let reason =
         |at| Some(text(word(at))?.chars().filter(|c| !c.is_control()).take(MAX_REASON).collect::<String>());
@@ -149,7 +180,15 @@ pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
         b"QUERY" => Message::Notice(Notice::Query(handover()?)),
         b"RELEASED" => Message::Notice(Notice::Released(handover()?)),
         b"ABORTED" => Message::Notice(Notice::Aborted(parsed(word(2))?)),
-        b"OWNED" => Message::Notice(Notice::Owned(parsed(word(2))?)),
+        b"OWNED" if word(3) == Some(b"KEEP") => {
+            Message::Notice(Notice::Owned(parsed(word(2))?, Durability::AwaitsSnapshot))
+        }
+        b"OWNED" => Message::Notice(Notice::Owned(parsed(word(2))?, Durability::Final)),
+        b"KEPT" => Message::Notice(Notice::Kept(Kept::parse(text(word(2))?)?)),
+        b"SAVED" => fate(Fate::Saved)?,
+        b"UNSAVED" => fate(Fate::Unsaved)?,
+        b"RETURNED" => fate(Fate::Returned)?,
+        b"SUPERSEDED" => fate(Fate::Superseded)?,
         b"LOST" => Message::Notice(Notice::Lost(parsed(word(2))?)),
         b"REQUEST" => Message::Notice(Notice::Request(parsed(word(2))?, slots(3)?)),
         b"SUCCEEDED" => Message::Notice(Notice::Outcome(parsed(word(2))?, Ok(()))),

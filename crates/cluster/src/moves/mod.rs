@@ -17,7 +17,8 @@
 //! steps follow from the logs, so the successors of both primaries complete them.
 //!
 //! - `ledger`: the entries; `message`: the messages; `store`: the data node.
-//! - `export` and `import`: the steps on the connection; `decision`: the later ones; `purge`: deleting keys.
+//! - `export` and `import`: the steps on the connection; `decision`: the later ones.
+//! - `kept`: the wait for a snapshot of the target; `purge`: deleting keys.
 //! - `jobs` and `open_slots`: the commands of operators; `routes`: what clients get; `coverage`: backups.
 
 mod coverage;
@@ -25,6 +26,7 @@ mod decision;
 mod export;
 mod import;
 mod jobs;
+mod kept;
 mod ledger;
 mod message;
 mod open_slots;
@@ -40,6 +42,7 @@ use decision::Confirmation;
 use export::Export;
 use import::{Import, Offered};
 use jobs::Jobs;
+use kept::Reminder;
 use ledger::{Ledger, Side};
 use message::Safety;
 use open_slots::OpenSlot;
@@ -53,7 +56,7 @@ pub use coverage::{COVERED_PREFIX, Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
 pub use ledger::gained_slots;
 pub(crate) use message::{Notice, Transfer, parse_message};
-pub use store::{Progress, Store, Work};
+pub use store::{Progress, Snapshots, Store, Work};
 
 /// Time between two repetitions of a notice.
 const REMINDER: Duration = Duration::from_millis(100);
@@ -83,6 +86,8 @@ pub(crate) struct Moves {
     has_void_ledger: bool,
     /// The slots of the last loaded snapshot that have not left since. After a restore, the ledger lacks their arrival.
     loaded_slots: SlotSet,
+    /// The last reminder of each source. A node that restarts gets it before it is the primary again.
+    reminders: BTreeMap<NodeId, Reminder>,
     jobs: Jobs,
     term: Term,
 }
@@ -107,6 +112,7 @@ struct Term {
     denials: Vec<(NodeId, Notice)>,
     confirmation: Option<Confirmation>,
     next_reminder: Mono,
+    next_kept_notice: Mono,
     wait: Wait,
     purge: Purge,
     open_slots: BTreeMap<HashSlot, OpenSlot>,
@@ -223,8 +229,8 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn has_moves(&self) -> bool {
-        let Moves { ledger, jobs, term, has_void_ledger, .. } = &self.moves;
-        (!ledger.is_at_rest() || *has_void_ledger) && self.member.is_primary
+        let Moves { ledger, reminders, jobs, term, has_void_ledger, .. } = &self.moves;
+        (!ledger.is_at_rest() || *has_void_ledger || !reminders.is_empty()) && self.member.is_primary
             || !jobs.running.is_empty()
             || term.import.is_some()
             || term.unclaimed.is_some()
@@ -254,6 +260,7 @@ impl Cluster {
             }
             self.handle_notices(store, now);
             self.end_orphaned_handovers(store, now);
+            self.exchange_reminders(store, now);
         }
         self.advance_import(store, now);
         self.advance_export(store, work, now);
@@ -326,7 +333,11 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn notice_received(&mut self, from: NodeId, notice: Notice) {
+    pub(crate) fn notice_received(&mut self, from: NodeId, notice: Notice, now: Now) {
+        if let Notice::Kept(kept) = notice {
+            self.moves.reminders.insert(from, Reminder { kept, received_at: now.mono });
+            return;
+        }
         let (inbox, item) = (&mut self.moves.term.inbox, (from, notice));
         if inbox.len() < MAX_NOTICES && !inbox.contains(&item) {
             inbox.push_back(item);

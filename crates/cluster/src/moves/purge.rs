@@ -18,8 +18,11 @@ pub(super) struct Purge {
 
 impl Cluster {
     pub(super) fn purge(&mut self, store: &mut dyn Store, work: Work, now: Now) {
-        let stale = &self.ledger().stale;
-        if stale.is_empty() || !store.may_write() {
+        if self.ledger().stale.is_empty() {
+            return;
+        }
+        let slots = self.ledger().purgeable();
+        if slots.is_empty() || !store.may_write() {
             return;
         }
         if self.replicated(&store.progress()) < self.moves.term.purge.awaited {
@@ -30,9 +33,7 @@ impl Cluster {
             return;
         }
         let mut deleted = 0;
-        while let Some(slot) =
-            self.ledger().stale.first_from(self.moves.term.purge.next.unwrap_or(HashSlot::FIRST))
-        {
+        while let Some(slot) = slots.first_from(self.moves.term.purge.next.unwrap_or(HashSlot::FIRST)) {
             deleted += store.delete_keys(slot, SLICE_KEYS - deleted);
             let next = if store.keys_in(slot) == 0 { slot.next() } else { Some(slot) };
             self.moves.term.purge.next = next;
@@ -44,7 +45,7 @@ impl Cluster {
                 return store.request_acks();
             }
         }
-        self.write_ledger(store, now, |ledger| ledger.stale = Default::default());
+        self.write_ledger(store, now, |ledger| ledger.stale = ledger.stale.without(&slots));
         // A restart from an earlier snapshot would bring the keys back.
         store.request_sync();
     }

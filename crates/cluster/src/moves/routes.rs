@@ -179,6 +179,7 @@ impl Cluster {
 
     /// Returns the slots that this node has yet to hand over, take over or empty.
     pub(crate) fn moving_slots(&self) -> SlotSet {
-        self.moves.jobs.running.iter().fold(self.hidden_slots(), |all, job| all.union(&job.left))
+        let hidden = self.hidden_slots().without(&self.ledger().stale).union(&self.unpurged_slots());
+        self.moves.jobs.running.iter().fold(hidden, |all, job| all.union(&job.left))
     }
 }

@@ -26,6 +26,17 @@ pub struct Progress {
     pub files: Vec<(NodeId, LogPos)>,
 }
 
+/// Whether the keys of a node outlast a restart only in its snapshots.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Snapshots {
+    /// They do not: it has an append-only file, or no save points.
+    Unneeded,
+    /// They do, and the last save has succeeded.
+    Working,
+    /// They do, and the last save has failed.
+    Failing,
+}
+
 /// The keys and the log of this node.
 pub trait Store {
     /// Whether the node is a primary.
@@ -40,6 +51,10 @@ pub trait Store {
     /// Whether the node has an append-only file.
     fn has_file(&self) -> bool;
 
+    /// Returns whether it depends on its snapshots.
+    fn snapshots(&self) -> Snapshots;
+    /// Returns the ledger in the last snapshot that this process has saved.
+    fn saved_ledger(&self) -> Option<&str>;
     /// Whether it has keys or fields that expire.
     fn has_expiring(&self) -> bool;
 
@@ -61,6 +76,8 @@ pub trait Store {
     /// Has the append-only file synced. A node without one saves a snapshot soon, if it saves any.
     fn request_sync(&mut self);
 
+    /// Has a snapshot saved soon, unless one is running or requested.
+    fn request_snapshot(&mut self);
     /// Returns the number of keys in a slot.
     fn keys_in(&self, slot: HashSlot) -> usize;
 

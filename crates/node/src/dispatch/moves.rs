@@ -9,7 +9,7 @@ use crate::output::Outputs;
 use crate::snapshot::PIECE_THRESHOLD;
 use crate::snapshot::SlotFields;
 use crate::transfer::{Incoming, Outgoing};
-use tanist_cluster::{LedgerChange, Progress, Store, Work};
+use tanist_cluster::{LedgerChange, Progress, Snapshots, Store, Work};
 use tanist_config::choice::MaxmemoryPolicy;
 use tanist_keyspace::{Cursor, Masks};
 use tanist_resp::encode_command;
@@ -216,6 +216,20 @@ impl Store for NodeStore<'_> {
         self.node.config.appendonly
     }
 
+    fn snapshots(&self) -> Snapshots {
+        if self.node.config.appendonly || self.node.config.save.is_empty() {
+            Snapshots::Unneeded
+        } else if self.node.saving.last_ok {
+            Snapshots::Working
+        } else {
+            Snapshots::Failing
+        }
+    }
+
+    fn saved_ledger(&self) -> Option<&str> {
+        self.node.saving.saved_ledger.as_deref()
+    }
+
     fn has_expiring(&self) -> bool {
         self.node.data.has_expiries()
     }
@@ -254,6 +268,8 @@ impl Store for NodeStore<'_> {
             Some("its replica is not in sync".to_owned())
         } else if cannot_evict && node.memory_users().exceed_limit() {
             Some("it has reached its maxmemory".to_owned())
+        } else if self.snapshots() == Snapshots::Failing {
+            Some("its last snapshot has failed. Repair its disk, and send it BGSAVE".to_owned())
         } else {
             node.obstacle(false).map(|error| format!("it refuses writes ({})", error.text()))
         }
@@ -294,6 +310,13 @@ impl Store for NodeStore<'_> {
         node.log.file.want_sync();
         node.log.sync_if_due(&node.config, &node.saving, self.now, self.outs);
         if node.log.file.stage == Stage::Off {
+            node.saving.request(&node.config, self.now.mono);
+        }
+    }
+
+    fn request_snapshot(&mut self) {
+        let node = &mut *self.node;
+        if !node.saving.is_running() && !node.saving.is_requested() {
             node.saving.request(&node.config, self.now.mono);
         }
     }

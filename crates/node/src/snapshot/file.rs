@@ -78,6 +78,8 @@ pub(crate) struct Saving {
     pub(crate) last_duration: Option<Duration>,
     last_try: Mono,
     pub(crate) saves: u64,
+    /// The ledger of moves in the last snapshot file that was saved.
+    pub(crate) saved_ledger: Option<String>,
     /// Start a save as soon as no snapshot is running (`BGSAVE SCHEDULE`, `FLUSHALL`).
     pub(crate) scheduled: bool,
     /// When a move of slots has last requested a save that has not begun.
@@ -114,6 +116,7 @@ struct Running {
     /// Number of commands that had run at the last slice.
     commands: u64,
     dirty_at_begin: u64,
+    ledger: Option<String>,
     /// Set when the last chunk is complete: the file's checksum, and the state that must be durable before the file is
     /// put in place.
     announced: Option<Announced>,
@@ -145,6 +148,7 @@ impl Saving {
             last_duration: None,
             last_try: Mono::ZERO,
             saves: 0,
+            saved_ledger: None,
             scheduled: false,
             requested_at: None,
             emptied_by: None,
@@ -231,6 +235,7 @@ impl Saving {
             resume_at: now.mono,
             commands: stats.total_commands,
             dirty_at_begin: stats.dirty_since_save,
+            ledger: info.ledger,
             announced: None,
         });
         outs.push(Output::SaveBegin { base });
@@ -251,6 +256,11 @@ impl Saving {
     /// Requests a save after keys have moved, if there are save points.
     pub(crate) fn request(&mut self, config: &ServerConfig, now: Mono) {
         self.requested_at = (!config.save.is_empty()).then_some(now);
+    }
+
+    /// Whether a move has requested a save that has not begun.
+    pub(crate) fn is_requested(&self) -> bool {
+        self.requested_at.is_some()
     }
 
     /// Whether the requested save is due. A move waits for each save of its source, so while more requests follow, saves
@@ -369,6 +379,7 @@ impl Saving {
             self.note_saved(now);
             self.last_duration = Some(now.mono.since(run.began));
             self.saves += 1;
+            self.saved_ledger = run.ledger;
             stats.dirty_since_save -= run.dirty_at_begin.min(stats.dirty_since_save);
             outs.log(LogLevel::Notice, "The snapshot is saved.");
         }

@@ -26,6 +26,20 @@ impl Cluster {
         job
     }
 
+    /// Gives a node save points, and lets its snapshots fail.
+    fn block_snapshots(&self, i: usize) {
+        std::fs::create_dir(self.nodes[i].dir.join("dump.rdb")).unwrap();
+        let words = ["CONFIG", "SET", "save", "3600 1", "stop-writes-on-bgsave-error", "no"];
+        self.connect(i).0.request(&words).unwrap();
+    }
+
+    fn has_saved(&self, i: usize, key: &[u8]) -> bool {
+        std::fs::read(self.nodes[i].dir.join("dump.rdb"))
+            .unwrap()
+            .windows(key.len())
+            .any(|bytes| bytes == key)
+    }
+
     fn redirect(&self, kind: &str, to: usize) -> String {
         format!("{kind} {SLOT} 127.0.0.1:{}", self.port_of(to))
     }
@@ -204,10 +218,44 @@ fn source_saves_a_snapshot_without_the_keys_that_have_left() {
     let cluster = Cluster::start("");
     assert_eq!(cluster.call(0, "SAVE"), "OK");
     cluster.connect(0).0.request(&["CONFIG", "SET", "save", "3600 1"]).unwrap();
-    let has_key =
-        || std::fs::read(cluster.nodes[0].dir.join("dump.rdb")).unwrap().windows(4).any(|key| key == b"{b}n");
+    let has_key = || cluster.has_saved(0, b"{b}n");
     assert!(has_key() && cluster.move_slot(0, 1).contains("state success"));
     wait_until("the snapshot lacks the key", || !has_key());
+}
+
+#[test]
+fn source_keeps_moved_keys_until_a_snapshot_of_the_target_has_them() {
+    let cluster = Cluster::start("");
+    cluster.block_snapshots(1);
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    cluster.await_reply(1, "INFO persistence", "rdb_last_bgsave_status:err");
+    assert_eq!([cluster.call(0, "DBSIZE"), cluster.call(1, "GET {b}n")], ["0", "1"]);
+    assert!(cluster.call(0, "INFO keyspace").contains("keys=2"));
+
+    let id = cluster.call(1, "CLUSTER MYID");
+    assert_eq!(cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {id}")), "OK");
+    cluster.await_reply(0, "CLUSTER GETSLOTMIGRATIONS", "the target cannot save its snapshot");
+
+    std::fs::remove_dir(cluster.nodes[1].dir.join("dump.rdb")).unwrap();
+    let is_empty = |i| cluster.call(i, "INFO keyspace").trim() == "# Keyspace";
+    wait_until("the source has deleted its keys", || [0, 3].into_iter().all(is_empty));
+    assert!(cluster.has_saved(1, b"{b}n"));
+}
+
+#[test]
+fn target_that_restarts_without_the_moved_keys_gives_their_slot_back() {
+    let mut cluster = Cluster::start("");
+    cluster.block_snapshots(1);
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    // The successor of the source continues to keep them.
+    assert_eq!(cluster.call(3, "CLUSTER FAILOVER"), "OK");
+    cluster.await_roles(3, 0);
+    cluster.nodes[4].process.signal(tanist_local::process::Signal::STOP);
+    [1, 4].into_iter().for_each(|i| cluster.kill(i));
+    std::fs::remove_dir(cluster.nodes[1].dir.join("dump.rdb")).unwrap();
+    [1, 4].into_iter().for_each(|i| cluster.restart(i));
+    wait_until("the source serves its keys again", || cluster.call(3, "GET {b}n") == "1");
+    cluster.await_reply(1, "GET {b}n", &cluster.redirect("MOVED", 3));
 }
 
 #[test]

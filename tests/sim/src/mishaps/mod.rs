@@ -48,6 +48,8 @@ pub enum Mishap {
     AssignedPart,
     /// HO9: a source is cut off together with its target, just before its release.
     SourceCutOff,
+    /// HO8: both nodes of a target crash before their snapshots have the keys of a move.
+    UnsavedImport,
     /// A situation of the stage `recoveries`.
     Outage(recoveries::Outage),
 }
@@ -59,7 +61,7 @@ type Setup = (Mishap, usize, usize, bool, &'static str);
 pub(crate) fn plan(plan: &mut Plan) {
     use Mishap::{
         AbsentWitnesses, AssignedPart, EarlyCrash, ForeignSnapshot, ForgottenReplica, FullDisk, LostState,
-        OldMap, PrimariesCutOff, SourceCutOff,
+        OldMap, PrimariesCutOff, SourceCutOff, UnsavedImport,
     };
 
     let all = [
@@ -73,8 +75,12 @@ pub(crate) fn plan(plan: &mut Plan) {
         (AbsentWitnesses, 4, 8, true, "always"),
         (AssignedPart, 3, 6, true, "always"),
         (SourceCutOff, 5, 10, false, ""),
+        (UnsavedImport, 3, 6, false, ""),
     ];
     choose(plan, &all);
+    if plan.mishap == Some(UnsavedImport) {
+        plan.settings.save = "3600 1";
+    }
 }
 
 fn choose(plan: &mut Plan, all: &[Setup]) {
@@ -102,6 +108,7 @@ impl World {
             Mishap::AbsentWitnesses => self.replace_replica_without_witnesses()?,
             Mishap::AssignedPart => self.assign_part_of_import()?,
             Mishap::SourceCutOff => self.cut_off_source()?,
+            Mishap::UnsavedImport => self.crash_target_before_its_snapshot()?,
             Mishap::Outage(outage) => self.suffer_outage(outage)?,
         }
         self.start_in_any_order(self.nodes().collect())?;
@@ -271,6 +278,34 @@ impl World {
         // The move must not end, even if the source has most of its voters on its side.
         self.run_for(ms(3_000))?;
         self.end_partition()
+    }
+
+    fn crash_target_before_its_snapshot(&mut self) -> Result<(), Failure> {
+        self.add_replicas()?;
+        let key = format!("{}old", hash_tag(0, &self.plan));
+        let targets = Vec::from_iter(self.mates(HostId::node(1)));
+        self.order_line(FIRST, &format!("SET {key} 1"));
+        self.run_for(ms(100))?;
+        self.nodes().for_each(|id| self.order_line(id, "SAVE"));
+        self.run_for(ms(1_000))?;
+        targets.iter().for_each(|id| self.order_line(*id, "CONFIG SET rdb-key-save-delay 60000000"));
+        self.move_until_release()?;
+        self.wait_until("the slot has moved", ms(5_000), |w| {
+            w.nodes().all(|id| w.owns(id, &key) == targets.contains(&id))
+        })?;
+        self.pause_up_to(3_000)?;
+        targets.iter().for_each(|id| self.keep_down(*id));
+        // The log of the target's shard loses its end.
+        self.shards.is_forming = true;
+        self.start_in_any_order(targets)?;
+        self.wait_until("the moves have ended", ms(40_000), |w| {
+            w.primaries().is_some() && w.have_moves_ended()
+        })?;
+        let has_key = |id: &HostId| self.node(*id).is_some_and(|node| node.string(key.as_bytes()).is_some());
+        match self.nodes().filter(|id| self.owns(*id, &key)).find(|id| !has_key(id)) {
+            Some(owner) => Err(Failure { what: format!("W34: {owner} lacks the key {key}") }),
+            None => Ok(()),
+        }
     }
 
     /// Begins to move the first client's slot and the next one, until the target has their keys. Returns it, and that slot.
