@@ -1,6 +1,6 @@
 //! Both ends of the comparison before a resync: collects the facts for [`may_copy`], and passes the identity on.
 //!
-//! Rules (`docs/internals/invariants.md`): ID1, ID3, R8, R9.
+//! Rules (`docs/internals/invariants.md`): ID1, ID3, OB3, R8, R9.
 
 use super::{Repl, Source, Upstream};
 use crate::log::Log;
@@ -75,6 +75,7 @@ impl Repl {
         let mut own = info.preconditions.clone();
         let leads_it = !self.is_replica() && info.tanist && info.keeps_data();
         let is_standby = info.observer == Some(Observer::Standby);
+        let is_replaced = info.epochs.is_some_and(|(promised, _)| promised > self.election.epoch());
         if let Some(theirs) = own.identity.filter(|_| leads_it) {
             let offer = self.offer(&own, request, log);
             let is_related =
@@ -84,6 +85,11 @@ impl Repl {
         // In a cluster the map decides, and its shards have been compared.
         own.identity.take_if(|_| self.settings.is_in_cluster);
         if let Err(why) = may_copy(&own, &self.offer(&own, request, log)) {
+            // OB3: a standby tries all addresses, so it also reaches primaries that are cut off and replaced. They lack the later
+            // writes without a conflict, and R1 refuses the standby next. Only epochs of the same group can be compared.
+            if is_standby && is_replaced && why.on_wire() == SyncRefusal::Conflict {
+                return Ok(());
+            }
             outs.log(
                 LogLevel::Verbose,
                 format!("Replica {} is refused: {why}", self.replicas.replica_name(link)),

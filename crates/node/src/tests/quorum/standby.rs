@@ -118,6 +118,25 @@ fn standby_leaves_a_primary_that_hangs() {
 }
 
 #[test]
+fn standby_that_reaches_a_replaced_primary_reports_no_conflict_and_keeps_its_data() {
+    for commits in [true, false] {
+        let mut c = observed(commits);
+        freeze(&mut c, &[0], true);
+        elect(&mut c, &[1, 2], 4);
+        c.run(1, "SET a 2");
+        c.advance_times(90, 900);
+        assert_eq!((followed(&mut c), c.run(STANDBY, "GET a")), (Some("7001".into()), "2".into()));
+
+        (1..3).for_each(|i| c.stop(i));
+        freeze(&mut c, &[0], false);
+        search(&mut c);
+        assert_eq!(info(&mut c, 0, "role"), "master");
+        assert_eq!((followed(&mut c), info(&mut c, STANDBY, "tanist_refusal")), (None, String::new()));
+        assert_eq!(c.members[STANDBY].world.node.string(b"a").as_deref(), Some(&b"2"[..]));
+    }
+}
+
+#[test]
 fn new_standby_is_referred_to_the_primary() {
     let mut c = Group::new(4);
     c.follow(0, 2);
@@ -145,7 +164,7 @@ fn standby_does_not_copy_a_replica_that_was_detached_earlier() {
     c.run(0, "SET a 2");
     c.stop(0);
     search(&mut c);
-    assert_eq!(followed(&mut c), None);
+    assert_eq!((followed(&mut c), info(&mut c, STANDBY, "tanist_refusal")), (None, "conflict".into()));
     assert_eq!(c.members[STANDBY].world.node.string(b"a").as_deref(), Some(&b"2"[..]));
 }
 
