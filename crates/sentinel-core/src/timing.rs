@@ -137,6 +137,8 @@ pub(crate) const FORMER_ID_TIMEOUT: Duration = ms(5_000);
 pub(crate) const SHARED_ADDRESS_TIMEOUT: Duration = ms(10_000);
 /// All sentinels have found a replica within this time. Those of Redis read the list of the primary every ten seconds.
 pub(crate) const DISCOVERY_TIMEOUT: Duration = ms(12_000);
+/// Time in which the replicas of a former primary reconnect to it, after it has begun to follow its successor.
+pub(crate) const LEFT_REPLICAS_TIMEOUT: Duration = ms(30_000);
 /// The last hello of a stopped sentinel can arrive this long after its successor has started.
 pub(crate) const LATE_HELLO: Duration = ms(1_000);
 /// Delay between sentinels that detect the same failure: the first in rank starts an election at once, each

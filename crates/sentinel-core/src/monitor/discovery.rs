@@ -1,14 +1,26 @@
-//! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
+//! Adds the nodes that the primary, its predecessors, the members of quorum commit and other sentinels list, and removes replicas.
 
 use super::places::is_foreign_member;
 use super::takes_part;
 use crate::group::{DataNode, Group, NodeIx, PeerIx, Role};
 use crate::links::{Addr, Awaiting};
 use crate::peers::usable;
-use crate::{Level, Sentinel, Subject};
+use crate::{Level, Sentinel, Subject, timing};
 use tanist_protocol::Address;
 use tanist_resp::Value;
-use tanist_types::NodeId;
+use tanist_types::{Mono, NodeId};
+
+/// Whether a node that is not the primary may still have replicas from its time as one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum LeftReplicas {
+    /// This sentinel has not seen it as the primary.
+    #[default]
+    None,
+    /// They cannot connect to it before it follows its successor.
+    AwaitingLink,
+    /// Replicas that it lists before this time count as such. Later ones are a chain that an operator has set up.
+    AwaitedUntil(Mono),
+}
 
 impl Sentinel {
     /// Adds the replicas that the primary lists.
@@ -16,6 +28,7 @@ impl Sentinel {
         if g.primary().info.role != Some(Role::Primary) {
             return;
         }
+        g.primary_mut().placement.left_replicas = LeftReplicas::AwaitingLink;
         let listed = g.primary().info.replicas.clone();
         g.check_aliases(&listed, self.now.mono);
         for addr in &listed {
@@ -32,6 +45,26 @@ impl Sentinel {
         for ix in g.replicas().filter(has_left).filter(|_| !g.is_busy()).map(|n| n.ix).collect::<Vec<_>>() {
             self.remove_replica(g, ix);
             self.disk.mark();
+        }
+    }
+
+    /// Adds the replicas of a former primary that has just rejoined. It may have failed before it had listed them, and they
+    /// would follow it for ever, without a part in any failover.
+    pub(super) fn discover_left_replicas(&mut self, g: &mut Group, ix: NodeIx) {
+        let now = self.now.mono;
+        let follows = |n: &DataNode| n.ix != g.primary && n.info.link_up && n.follows(g.primary());
+        let has_rejoined = g.nodes.get(&ix).is_some_and(follows);
+        let Some(n) = g.nodes.get_mut(&ix).filter(|_| has_rejoined) else { return };
+        match n.placement.left_replicas {
+            LeftReplicas::AwaitingLink => {
+                n.placement.left_replicas = LeftReplicas::AwaitedUntil(now + timing::LEFT_REPLICAS_TIMEOUT);
+            }
+            LeftReplicas::AwaitedUntil(end) if now < end => {}
+            LeftReplicas::AwaitedUntil(_) | LeftReplicas::None => return,
+        }
+        let is_replica = |addr: &&Addr| !n.info.readers.iter().any(|reader| reader.same(addr));
+        for addr in Vec::from_iter(n.info.replicas.iter().filter(is_replica).cloned()) {
+            self.discover(g, addr);
         }
     }
 

@@ -260,6 +260,7 @@ impl Sentinel {
             self.record_log(g);
             self.discover_replicas(g);
         }
+        self.discover_left_replicas(g, ix);
         self.record_outside_log(g, ix);
         self.review_scope(g, ix);
         self.discover_members(g, ix);

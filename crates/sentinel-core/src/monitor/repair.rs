@@ -4,6 +4,7 @@
 //! A sentinel that was disconnected may itself be wrong, so a repair is delayed: briefly if a majority of the
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
+use super::discovery::LeftReplicas;
 use super::is_left_out;
 use super::places::{is_foreign_member, is_foreign_primary};
 use super::restores::{Restore, restore_of};
@@ -30,6 +31,7 @@ pub(crate) struct Placement {
     pub(crate) outside_log: Option<tanist_types::ReplId>,
     /// When it was last logged as a node of another group.
     pub(super) foreign_logged: Option<Mono>,
+    pub(super) left_replicas: LeftReplicas,
 }
 
 impl Placement {
