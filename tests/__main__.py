@@ -7,6 +7,7 @@ import pathlib
 import pytest
 
 from tests.applications.measure import measure_resumption
+from tests.applications.measure_libraries import measure_libraries
 from tests.applications.measure_stalls import measure_stalls
 from tests.backups.costs import measure_archives
 from tests.backups.measure import measure_backups
@@ -15,9 +16,11 @@ from tests.compat.refusals import record_refusals
 from tests.manual.picture import draw_picture
 from tests.released.record import record_release
 
+MEASUREMENTS = (draw_picture, measure_archives, measure_backups, measure_libraries, measure_resumption, measure_stalls)
+
 parser = argparse.ArgumentParser(prog="python3 -m tests")
 tools = parser.add_subparsers(required=True)
-for function in (draw_picture, measure_archives, measure_backups, measure_resumption, measure_stalls, record_refusals, record_release, record_trace):
+for function in (*MEASUREMENTS, record_refusals, record_release, record_trace):
     text = inspect.getdoc(function)
     tool = tools.add_parser(function.__name__.replace("_", "-"), help=text.splitlines()[0], description=text)
     tool.set_defaults(function=function)

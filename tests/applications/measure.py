@@ -7,9 +7,9 @@ import resource
 import signal
 import socket
 import ssl
-import statistics
 import time
 
+from tests.figures import cell, print_table
 from tests.lab.namespaces import isolate
 from tests.lab.site import Site
 
@@ -71,9 +71,9 @@ def measure_resumption(program: pathlib.Path, clients: int = 10_000, runs: int =
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     clients = min(clients, (hard - 100) // 2)
-    print(f"{clients} clients, with a hard limit of {hard} open files", flush=True)
+    rows = []
     for has_tls in (False, True):
         results = [resume(program, clients, has_tls) for _ in range(runs)]
-        for name, seconds in zip(["the first write after the crash", "the last client after that write"], zip(*results, strict=True), strict=True):
-            middle, low, high = (1000 * value for value in (statistics.median(seconds), min(seconds), max(seconds)))
-            print(f"{'with' if has_tls else 'without'} TLS, {name}: {middle:.0f} ms ({low:.0f} to {high:.0f})", flush=True)
+        cells = [cell([1000 * value for value in seconds], "ms") for seconds in zip(*results, strict=True)]
+        rows.append([f"{clients:,} {'with' if has_tls else 'without'} TLS", *cells])
+    print_table(["Waiting clients", "From the crash to the first write", "From that write to the last client's"], rows)

@@ -7,10 +7,10 @@ import itertools
 import pathlib
 import random
 import signal
-import statistics
 import threading
 import time
 
+from tests.figures import cell, print_table
 from tests.lab.faults import send
 from tests.lab.namespaces import isolate
 from tests.lab.resp import Link
@@ -59,7 +59,12 @@ def move(cluster, primary):
 def measure_stalls(program: pathlib.Path, runs: int = 10):
     """Measures the longest wait of a client of a cluster's proxy in each fault, beside that of direct clients of all nodes."""
     isolate()
-    faults = {"crash": Cluster.crash, "freeze": freeze, "switchover": Cluster.switch_over, "move": move}
+    faults = {
+        "The primary crashes.": Cluster.crash,
+        "The primary hangs.": freeze,
+        "A replica takes over as planned.": Cluster.switch_over,
+        "The slot moves.": move,
+    }
     direct, proxied, stop, gaps = [], [], threading.Event(), collections.defaultdict(list)
     with Site(program, timeouts=SHIPPED_TIMEOUTS) as site, concurrent.futures.ThreadPoolExecutor(7) as pool:
         cluster = Cluster(site, "quorum-commit yes")
@@ -76,6 +81,7 @@ def measure_stalls(program: pathlib.Path, runs: int = 10):
             stop.set()
         for writer in writers:
             writer.result()
-    for name, pairs in gaps.items():
-        columns = {"the shard": [own for own, _ in pairs], "more through the proxy": [through - own for own, through in pairs]}
-        print(name, *(f"{what}: {statistics.median(ms):.0f} ms ({min(ms):.0f} to {max(ms):.0f})" for what, ms in columns.items()), sep="; ")
+    rows = [
+        [name, cell([own for own, _ in pairs], "ms"), cell([through - own for own, through in pairs], "ms")] for name, pairs in gaps.items()
+    ]
+    print_table(["Fault", "Longest wait of the direct clients", "Further wait through the proxy"], rows)

@@ -17,9 +17,10 @@ from . import applications, promises
 from .deployments import MIXED, Cluster, Group, ProxiedCluster, await_primary
 from .outcomes import LEGEND, Outcome, table
 
+SITE = {"lines": ("dir data", *Site.lines, "quorum-commit-wait 2000"), "timeouts": SHIPPED_TIMEOUTS, "has_hosts": True}
 pytestmark = [
     pytest.mark.needs("nft", "node", "npm", "sidekiq", download=applications.install),
-    pytest.mark.site(lines=("dir data", *Site.lines, "quorum-commit-wait 2000"), timeouts=SHIPPED_TIMEOUTS, has_hosts=True),
+    pytest.mark.site(**SITE),
 ]
 # Seconds to wait for a recovery with default settings that is not promised.
 PATIENCE = 20

@@ -9,19 +9,23 @@ import queue
 import socket
 import threading
 import time
+from collections.abc import Iterator
 
+from tests.figures import cell, print_table
 from tests.lab.namespaces import isolate
 from tests.lab.processes import wait
 from tests.lab.resp import Link, call
 
 from .bucket import ARCHIVE, Bucket
-from .measure import show, timed
+from .measure import timed
 from .places import Backups, Clock
 
 LATENCY, SPEED, HOUR, MONTH = 0.025, 250, 3600, 30 * 86400
+# The label and the result of each row.
+Rows = Iterator[tuple[str, str]]
 
 
-def undo_flush(site: Backups, hours: int, runs: int) -> None:
+def undo_flush(site: Backups, hours: int, runs: int) -> Rows:
     bucket, node = Bucket(), Clock(site.directory, f"+0 x{SPEED}").node(site)
     backup, link = site.backup(ARCHIVE, "--url", node, "--snapshot-every", f"{6 * HOUR // SPEED}s"), Link(node.port)
     site.await_point(ARCHIVE, 1)
@@ -35,10 +39,11 @@ def undo_flush(site: Backups, hours: int, runs: int) -> None:
     backup.stop()
     node.kill()
     written = int(bucket.segments()[-1].rsplit("/", 1)[1][:10]) + 1
-    print(f"{hours} hours of log: {written} segments were written, and {len(bucket.objects)} objects are left", flush=True)
+    yield f"Objects that remain after merging the {written:,} segments of {hours} hours", f"{len(bucket.objects):,}"
     bucket.delay, target = LATENCY, site.node('save ""')
     restore = ["restore", ARCHIVE, "--before", "FLUSHALL", "--yes", "--url", target]
-    show(f"--before FLUSHALL behind {hours} hours", [timed(lambda: site.tanist(*restore)) for _ in range(runs)], "s")
+    times = [timed(lambda: site.tanist(*restore)) for _ in range(runs)]
+    yield f"`--before FLUSHALL`, with {hours} hours of log", cell(times, "s", 2)
 
 
 def delayed(port: int, round_trip: float) -> int:
@@ -72,7 +77,7 @@ def delayed(port: int, round_trip: float) -> int:
     return listener.getsockname()[1]
 
 
-def distant_target(site: Backups, runs: int) -> None:
+def distant_target(site: Backups, runs: int) -> Rows:
     node = site.node('save ""', "enable-debug-command yes")
     call(node.port, "DEBUG", "POPULATE", 500_000, "key", 100)
     site.tanist("backup", "--to", "keys", "--url", node)
@@ -80,11 +85,11 @@ def distant_target(site: Backups, runs: int) -> None:
     for port in [*times] * runs:
         call(node.port, "FLUSHALL", "SYNC")
         times[port].append(timed(lambda port=port: site.tanist("restore", "keys", "--yes", "--url", f"127.0.0.1:{port}")))
-    for name, values in zip(["directly", "with a round trip of 10 ms"], times.values(), strict=True):
-        show(f"restoring 500,000 keys {name}", values, "s")
+    for name, values in zip(["on the same host", "with a round trip of 10 ms"], times.values(), strict=True):
+        yield f"Restore of 500,000 keys into a node {name}", cell(values, "s", 1)
 
 
-def idle_cluster(site: Backups, seconds: int) -> None:
+def idle_cluster(site: Backups, seconds: int) -> Rows:
     bucket = Bucket()
     bucket.delay = LATENCY
     site.up_at("cluster", 7000, "--shards", 3, "--nodes", 1)
@@ -97,14 +102,20 @@ def idle_cluster(site: Backups, seconds: int) -> None:
     time.sleep(seconds)
     # The first merge comes after an hour, and reads each segment.
     total = bucket.requests.total() + bucket.requests["PUT"]
-    print(f"three idle shards with three backups: {dict(bucket.requests)} in {seconds} s, or {total * MONTH // seconds:,} a month with merges")
+    yield f"Requests of three idle shards with three backups in {seconds} s", str(dict(bucket.requests))
+    yield "Their requests in a month, with the reads of merges", f"{total * MONTH // seconds:,}"
 
 
 def measure_archives(program: pathlib.Path, part: str = "all", runs: int = 3) -> None:
     """Measures the requests and objects of an archive, and restores over slow links. The parts are flush, link and idle."""
     isolate()
     parts = [("flush", lambda site: undo_flush(site, 2, runs)), ("flush", lambda site: undo_flush(site, 24, runs))]
-    for name, measure in [*parts, ("link", lambda site: distant_target(site, runs)), ("idle", lambda site: idle_cluster(site, 610))]:
-        if part in ("all", name):
-            with Backups(program) as site:
-                measure(site)
+    parts += [("link", lambda site: distant_target(site, runs)), ("idle", lambda site: idle_cluster(site, 610))]
+
+    def rows() -> Rows:
+        for name, measure in parts:
+            if part in ("all", name):
+                with Backups(program) as site:
+                    yield from measure(site)
+
+    print_table(["Measurement", "Result"], rows())

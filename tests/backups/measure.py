@@ -5,13 +5,14 @@ pipeline. The archive is a directory.
 """
 
 import contextlib
+import itertools
 import pathlib
 import re
 import shutil
-import statistics
 import threading
 import time
 
+from tests.figures import cell, print_table
 from tests.lab.namespaces import isolate
 from tests.lab.processes import run, wait
 from tests.lab.resp import call, info_fields
@@ -20,10 +21,6 @@ from .places import Backups
 
 WRITES = 200_000
 WITHOUT_FILES = ["--directive", "appendonly no", "--directive", 'save ""', "--down-after", "30s"]
-
-
-def show(name, values, unit):
-    print(f"{name}: {statistics.median(values):.2f} {unit} ({min(values):.2f} to {max(values):.2f})", flush=True)
 
 
 def info(port):
@@ -72,9 +69,9 @@ def under_load(site, runs):
         replica.kill()
         wait("its removal", lambda node=node: call(7000, "TANIST", "FORGET", re.search("[0-9a-f]{40}", node)[0]) == b"OK")
     site.tanist("down", "--dir", "group")
-    show("highest age of the newest point", ages, "s")
-    show("primary's processor time per write, with a backup", with_backup, "µs")
-    show("the same with one more replica", with_replica, "µs")
+    yield "Highest age of the newest restorable point under load", cell(ages, "s", 2)
+    yield "CPU time of the primary per write, with a backup", cell(with_backup, "µs", 1)
+    yield "CPU time of the primary per write, with one more replica instead", cell(with_replica, "µs", 1)
 
 
 def peak_memory(site, node, archive):
@@ -101,7 +98,7 @@ def large_data(site, valkey, keys, runs):
             shutil.rmtree(archive, ignore_errors=True)
             peaks.append(peak_memory(site, node, archive))
         size = site.listing(archive)["ranges"][0]["bytes"] / 2**20
-        show(f"peak memory of the backup with {count:,} keys, in a snapshot of {size:.1f} MB", peaks, "MB")
+        yield f"Peak memory of the backup with {count:,} keys, in a snapshot of {size:.1f} MB", cell(peaks, "MB", 1)
     node.kill()
     [compressed], own, peer = archive.glob("snapshots/*.zst"), [], []
     run("zstd", "-qd", compressed, "-o", site.directory / "dump.rdb")
@@ -114,13 +111,12 @@ def large_data(site, valkey, keys, runs):
         member = site.members[-1]
         assert int(call(member.port, "DBSIZE")) == keys
         member.kill()
-    show(f"restoring {keys:,} keys into a new local group", own, "s")
-    show("Valkey loading the same snapshot", peer, "s")
+    yield f"Restore of {keys:,} keys into a new local group, with `--into`", cell(own, "s", 1)
+    yield f"Valkey loading the snapshot of these {keys:,} keys", cell(peer, "s", 1)
 
 
 def measure_backups(program: pathlib.Path, valkey: pathlib.Path, keys: int = 10_000_000, runs: int = 3):
     """Measures backups and restores, next to a Valkey that loads the same snapshot."""
     isolate()
     with Backups(program) as site:
-        under_load(site, runs)
-        large_data(site, valkey, keys, runs)
+        print_table(["Measurement", "Result"], itertools.chain(under_load(site, runs), large_data(site, valkey, keys, runs)))

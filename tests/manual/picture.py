@@ -7,9 +7,9 @@ import math
 import os
 import pathlib
 import signal
+import sys
 import time
 
-from tests.lab import ROOT
 from tests.lab.namespaces import isolate
 from tests.lab.processes import run
 from tests.lab.site import Site
@@ -107,15 +107,15 @@ def draw(results: dict[str, list[Trace]], sources: list[str]) -> str:
     return "\n".join([*head, *parts, "</svg>\n"])
 
 
-def draw_picture(program: pathlib.Path, out: pathlib.Path = ROOT / "docs/images/application.svg"):
-    """Draws the README's picture of a failover. The program is target/PROFILE/tanist, and the machine should be idle."""
+def draw_picture(program: pathlib.Path) -> None:
+    """Prints the README's picture of a failover as SVG. The program is target/PROFILE/tanist, and the machine should be idle."""
     isolate()
     results = {}
     for name, fault in FAULTS.items():
         results[name] = sorted((measure(program, fault) for _ in range(RUNS)), key=Trace.pause)
-        print(f"{name}: {[round(trace.pause()) for trace in results[name]]} ms", flush=True)
+        print(f"{name}: {[round(trace.pause()) for trace in results[name]]} ms", file=sys.stderr)
     settings = f"Three nodes, quorum commit, silent-after-milliseconds {SILENT_AFTER}, a write every {INTERVAL} ms"
     version = run(program, "--version").strip()
     profile = program.resolve().parent.name
     machine = f"{version}, {profile} build, on one machine with {os.cpu_count()} cores and a load of {os.getloadavg()[0]:.1f}"
-    out.write_text(draw(results, [settings, machine]))
+    print(draw(results, [settings, machine]), end="", flush=True)
