@@ -1,18 +1,16 @@
-//! What the measurements of losses and failover times share: the compared programs, their drills, and the page.
+//! What the measurements of losses and failover times share: the compared programs and their drills.
+//!
+//! With `--tanist`, they print only their table to the standard output, and `cargo xtask figures` publishes it.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
-use std::{fs, thread};
+use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
-use xtask::shell::{root, shipped_binary};
-
-/// The page with the tables.
-const PAGE: &str = "docs/internals/measured-losses.md";
-const END: &str = "<!-- end -->";
+use xtask::shell::shipped_binary;
 
 /// Options of a measurement that compares Tanist with other servers.
 #[derive(Args, Debug)]
@@ -25,10 +23,7 @@ pub(crate) struct Comparison {
     tanist: Option<PathBuf>,
     /// Number of groups that are measured at the same time
     #[arg(long, default_value_t = 1)]
-    pub(crate) side_by_side: usize,
-    /// Print the table, but do not write it into the manual
-    #[arg(long)]
-    no_write: bool,
+    side_by_side: usize,
 }
 
 /// A compared server.
@@ -95,19 +90,9 @@ impl Comparison {
         Ok(done.into_iter().map(|(_, result)| result).collect())
     }
 
-    /// Prints the table, and writes it between the marks of this task in the manual.
-    pub(crate) fn publish(&self, task: &str, table: &str) -> Result<()> {
-        println!("{table}");
-        if self.no_write {
-            return Ok(());
-        }
-        let (page, begin) = (root().join(PAGE), format!("<!-- begin: written by `cargo xtask {task}` -->\n"));
-        let text = fs::read_to_string(&page)?;
-        let marks =
-            text.split_once(&begin).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-        let (before, after) =
-            marks.with_context(|| format!("{PAGE} has no marks for the table of {task}"))?;
-        Ok(fs::write(page, format!("{before}{begin}{table}{END}{after}"))?)
+    /// Prints the table, and below it this note and the number of simultaneous groups.
+    pub(crate) fn print(&self, table: &str, note: &str) {
+        println!("{table}\n{note} Up to {} groups ran at a time.", self.side_by_side);
     }
 }
 

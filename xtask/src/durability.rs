@@ -89,7 +89,7 @@ impl Durability {
         let reports = self.comparison.run_all(&jobs, |(round, (server, (key, directives)))| {
             let path = dir.join(format!("{}-{key}-{round}.json", server.name));
             if !path.exists() {
-                println!("round {round} of {}: {}, {key}", self.runs, server.name);
+                eprintln!("round {round} of {}: {}, {key}", self.runs, server.name);
                 fs::write(&path, measure(&tanist, server, directives)?.to_string())?;
             }
             serde_json::from_slice::<Value>(&fs::read(&path)?)
@@ -106,8 +106,8 @@ impl Durability {
                 table.push_str(&series.row(Counted::Confirmed)?);
             }
         }
-        let _ = writeln!(table, "\nEach fault was injected {} times for each row.", self.runs);
-        self.comparison.publish("durability", &table)
+        self.comparison.print(&table, &format!("Each fault was injected {} times for each row.", self.runs));
+        Ok(())
     }
 }
 

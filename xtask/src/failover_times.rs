@@ -72,9 +72,9 @@ impl FailoverTimes {
             let cells: Vec<String> = (0..contenders.len()).map(cell).collect();
             let _ = writeln!(table, "| {title} | {down_after} | {} |", cells.join(" | "));
         }
-        let _ =
-            writeln!(table, "\nEach time is the median of {} drills, followed by their range.", self.runs);
-        self.comparison.publish("failover-times", &table)
+        let note = format!("Each time is the median of {} drills, followed by their range.", self.runs);
+        self.comparison.print(&table, &note);
+        Ok(())
     }
 }
 

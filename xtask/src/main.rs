@@ -1,6 +1,6 @@
 //! The project's tasks:
-//! `cargo xtask verify | clippy | sim | sabotage | removed-rules | bench | durability | failover-times | drill | interop
-//! | robustness | tcl-suite | fuzz | package | ci`.
+//! `cargo xtask verify | clippy | sim | sabotage | removed-rules | bench | figures | durability | failover-times | drill
+//! | interop | robustness | tcl-suite | fuzz | package | ci`.
 
 #![forbid(unsafe_code)]
 
@@ -64,16 +64,23 @@ enum Task {
     },
     /// Write the list of the rules that `sabotage` removes to docs/internals/removed-rules.md
     RemovedRules,
-    /// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
+    /// Run the benchmarks next to Redis and Valkey, and print the results
     #[command(disable_help_flag = true)]
     Bench {
         /// Options of the benchmarks; --help lists them
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
-    /// Measure what each setting can lose, and write the table in docs/internals/measured-losses.md
+    /// Make every published measurement, and rewrite the figures of the README and the manual
+    #[command(disable_help_flag = true)]
+    Figures {
+        /// Options of the run; --help lists them
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        rest: Vec<String>,
+    },
+    /// Measure what each setting can lose, and print the table
     Durability(durability::Durability),
-    /// Measure how long writes stop after a crashed process and after a lost host, and write the table in the manual
+    /// Measure how long writes stop after a crashed process and after a lost host, and print the table
     FailoverTimes(failover_times::FailoverTimes),
     /// Run a failover drill with release binaries
     Drill {
@@ -139,6 +146,9 @@ fn run(task: Task) -> Result<ExitCode> {
         }
         Task::RemovedRules => removed_rules::write(),
         Task::Bench { rest } => step("bench", Command::new(debug_program("bench")?).args(rest)),
+        Task::Figures { rest } => {
+            step("figures", Command::new(debug_program("bench")?).arg("figures").args(rest))
+        }
         Task::Durability(durability) => durability.run(),
         Task::FailoverTimes(times) => times.run(),
         Task::Drill { rest } => {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 
-use xtask::shell::{output, root};
+use xtask::shell::output;
 
 /// The core of the tested server.
 pub(crate) const SERVER_CORE: &str = "0";
@@ -104,7 +104,7 @@ fn threads(pid: u32) -> Vec<(String, bool)> {
     threads.flatten().map(describe).collect()
 }
 
-/// Describes the host for the head of the table.
+/// Describes the hardware and the kernel.
 pub(crate) fn facts() -> String {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpuinfo.lines().find_map(|l| l.strip_prefix("model name")).unwrap_or_default();
@@ -117,26 +117,13 @@ pub(crate) fn facts() -> String {
         .and_then(|l| l.trim().trim_end_matches(" kB").parse().ok())
         .unwrap_or(0);
     let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    // Other work on the host increases the load average and the variance.
-    let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let load = load.split(' ').nth(2).unwrap_or("unknown");
-    let gib = kib / 1024 / 1024;
-    format!(
-        "{cores} cores of {model}, {gib} GiB, Linux {}, load average {load} in the 15 minutes before the run",
-        kernel.trim()
-    )
+    format!("{cores} cores of {model}, {} GiB, Linux {}", kib / 1024 / 1024, kernel.trim())
 }
 
-/// Returns the measured commit.
-pub(crate) fn commit() -> String {
-    let git = |args: &[&str]| output(Command::new("git").current_dir(root()).args(args)).unwrap_or_default();
-    let mut id = git(&["rev-parse", "--short=10", "HEAD"]).trim().to_owned();
-    // Changes of the benchmark's own output do not count.
-    let sources = ["--", ":/", ":(exclude)docs/internals/benchmarks.md", ":(exclude)docs/images/bench-*"];
-    if !git(&[&["status", "--porcelain", "--untracked-files=no"], &sources[..]].concat()).trim().is_empty() {
-        id.push_str(" with changes");
-    }
-    id
+/// Returns the load average of the last minute. Other work on the host increases it, and the variance.
+pub(crate) fn load_average() -> f64 {
+    let text = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or_default()
 }
 
 /// Returns the date as `YYYY-MM-DD`.

@@ -1,8 +1,7 @@
 //! `cargo xtask bench`: measures Tanist, Redis and Valkey in the same run.
 //!
-//! Each round measures all contenders in turn, so that other work on the host affects all alike. Without options, the run
-//! makes the measurements of `docs/internals/benchmarks.md` and rewrites its table and charts. The other measurements
-//! are only printed.
+//! Each round measures all contenders in turn, so that other work on the host affects all alike. The results are only
+//! printed; [`figures`] writes them into the manual.
 
 mod budgets;
 mod bullmq;
@@ -15,6 +14,7 @@ mod counts;
 mod cpu;
 mod elements;
 mod failover;
+mod figures;
 mod file;
 mod fixed_rate;
 mod fullsync;
@@ -26,7 +26,6 @@ mod memory;
 mod modules;
 mod moves;
 mod outages;
-mod page;
 mod probe;
 mod proxy;
 mod quorum;
@@ -44,16 +43,15 @@ mod sweep;
 mod tls;
 mod turns;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::{Parser, Subcommand};
 use xtask::shell::{shipped_binary, target_dir};
 
 use measurements::{MEASUREMENTS, Measurement};
-use results::Results;
 
-/// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
+/// Run the benchmarks next to Redis and Valkey, and print the results
 #[derive(Parser, Debug)]
 #[command(bin_name = "cargo xtask bench")]
 struct Bench {
@@ -69,7 +67,7 @@ struct Bench {
     /// Only the measurements whose name starts with this. Can be repeated
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
-    /// Make all measurements, not only those of the page. Takes hours
+    /// Make all measurements, not only the published ones. Takes hours
     #[arg(long, conflicts_with = "only")]
     all: bool,
     /// Only the rows of the sweep, or the kinds of items in `growth`, that contain this text
@@ -81,34 +79,27 @@ struct Bench {
     /// Number of rounds [default: 1 or 3, as --list shows]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
     runs: Option<u32>,
-    /// Add to earlier results of the same commit instead of replacing them, to split a long run
-    #[arg(long)]
-    join: bool,
     /// Use little data and short times; only for testing the benchmark
     #[arg(long)]
     quick: bool,
-    /// Print the table, but do not write docs/internals/benchmarks.md
-    #[arg(long)]
-    no_write: bool,
     /// Number of connections in the CPU rows
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
     connections: u16,
-    /// Measure nothing; write the page from the results of the last run
-    #[arg(long)]
-    render: bool,
-    /// Use this program instead of a release build. Publish only figures of the shipped one
+    /// Use this program instead of building the shipped one
     #[arg(long, value_name = "PATH")]
     tanist: Option<PathBuf>,
     /// First of several consecutive ports for the servers
-    #[arg(long, default_value_t = 21900)]
+    #[arg(long, global = true, default_value_t = 21900)]
     port: u16,
     #[command(subcommand)]
-    check: Option<Check>,
+    task: Option<Task>,
 }
 
-/// A long run of Tanist alone, which passes or fails.
 #[derive(Subcommand, Debug)]
-enum Check {
+enum Task {
+    /// Make every published measurement that is not stored yet, and rewrite the figures of the README and the manual
+    #[command(override_usage = "cargo xtask figures [OPTIONS]")]
+    Figures(figures::Figures),
     /// Check that a replica with half the primary's speed needs no full resync under full write load
     SlowReplica(slow_replica::SlowReplica),
     /// Check the instructions per command against tests/bench/src/budgets.txt; needs Valgrind
@@ -167,96 +158,53 @@ impl Bench {
     fn execute(&self) -> Result<()> {
         if self.list {
             for Measurement { name, about, rounds, .. } in MEASUREMENTS {
-                let place = if page::MEASUREMENTS.contains(name) { ", on the page" } else { "" };
+                let place = if figures::names().contains(name) { ", published" } else { "" };
                 println!("{name} (rounds: {rounds}{place})\n    {about}");
             }
             return Ok(());
         }
-        let scratch = target_dir().join("bench");
-        std::fs::create_dir_all(&scratch)?;
-        if let Some(check) = &self.check {
-            let (setting, contenders) = self.prepare(scratch)?;
-            let tanist = contenders.iter().find(|c| c.own()).context("this check needs Tanist")?;
-            return match check {
-                Check::SlowReplica(check) => check.run(&setting, tanist),
-                Check::Budgets => budgets::check(&setting, tanist),
-            };
+        let check = |run: &dyn Fn(&Setting, &Contender) -> Result<()>| {
+            let (setting, contenders) = self.prepare()?;
+            run(&setting, contenders.iter().find(|c| c.own()).context("this check needs Tanist")?)
+        };
+        match &self.task {
+            Some(Task::Figures(figures)) => figures.run(self.port),
+            Some(Task::SlowReplica(slow)) => check(&|setting, tanist| slow.run(setting, tanist)),
+            Some(Task::Budgets) => check(&budgets::check),
+            None => self.measure(),
         }
-        let file = scratch.join(if self.quick { "quick.json" } else { "results.json" });
-        let results = if self.render { Results::load(&file)? } else { self.measure(scratch, &file)? };
-        for measurement in MEASUREMENTS {
-            if let Some(table) = results.table(measurement.name) {
-                println!("\n{}: {}\n\n{table}", measurement.name, measurement.about);
-            }
-        }
-        let summaries = [sweep::summary(&results), growth::summary(&results)];
-        summaries.iter().flatten().filter(|_| !self.no_own).for_each(|summary| println!("{summary}"));
-        if !page::is_complete(&results) {
-            println!("The page is unchanged: it needs all of its measurements from one commit.");
-        } else if self.no_write || self.no_own || self.quick {
-            println!("{}", page::text(&results));
-        } else {
-            page::write(&results)?;
+    }
+
+    /// Makes the selected measurements, and prints a table after each of them.
+    fn measure(&self) -> Result<()> {
+        let selected = self.selected()?;
+        let (setting, contenders) = self.prepare()?;
+        for measurement @ Measurement { name, about, rounds, .. } in selected {
+            let start = std::time::Instant::now();
+            let results = measurement.run(&setting, &contenders, self.runs.unwrap_or(*rounds))?;
+            println!("{name} took {:.0?}\n\n{name}: {about}\n\n{}", start.elapsed(), results.table(name)?);
+            let summaries = [sweep::summary(&results), growth::summary(&results)];
+            summaries.iter().flatten().filter(|_| !self.no_own).for_each(|summary| println!("{summary}"));
         }
         Ok(())
     }
 
-    /// Makes the selected measurements, and stores the results in `file` after each of them.
-    fn measure(&self, scratch: PathBuf, file: &Path) -> Result<Results> {
-        let selected = self.selected()?;
-        let (setting, contenders) = self.prepare(scratch)?;
-        let code = match self.tanist {
-            Some(_) => "a given binary of an unknown commit".to_owned(),
-            None => format!("commit {}", machine::commit()),
-        };
-        let earlier = Results::load(file).ok().filter(|earlier| self.join && earlier.code == code);
-        let mut results = earlier.unwrap_or_else(|| Results::new(code, machine::today(), machine::facts()));
-        machine::pin_load();
-        let awake = machine::keep_cores_awake();
-        if awake.is_none() {
-            eprintln!(
-                "no access to /dev/cpu_dma_latency: idle cores sleep, and waking them counts as CPU time of the servers"
-            );
-        }
-        for Measurement { name, rounds, measure, .. } in selected {
-            let start = std::time::Instant::now();
-            for round in 1..=self.runs.unwrap_or(*rounds) {
-                let columns =
-                    measure.round(&setting, &contenders).with_context(|| format!("{name}, round {round}"))?;
-                for (contender, samples) in contenders.iter().zip(columns) {
-                    for sample in samples {
-                        println!("{:<28} {:<16} {:>12.3}", sample.row, contender.name, sample.value);
-                        results.add(name, &contender.name, sample);
-                    }
-                }
-            }
-            println!("{name} took {:.0?}", start.elapsed());
-            results.save(file)?;
-        }
-        Ok(results)
-    }
-
-    /// Builds Tanist unless a binary is given, and finds the servers.
-    fn prepare(&self, scratch: PathBuf) -> Result<(Setting, Vec<Contender>)> {
-        let tanist = self.tanist.clone().map_or_else(shipped_binary, Ok)?;
-        // It is started in other directories.
-        let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
-        let contenders = self.contenders(&tanist, &scratch)?;
-        let connections = usize::from(self.connections);
+    fn prepare(&self) -> Result<(Setting, Vec<Contender>)> {
         let setting = Setting {
-            tanist,
-            port: self.port,
             quick: self.quick,
-            connections,
+            connections: usize::from(self.connections),
             rows: self.rows.clone(),
-            scratch,
+            ..Setting::new(self.tanist.clone(), self.port)?
         };
+        let installed = (!self.no_redis).then(|| PathBuf::from("/usr/bin/redis-server"));
+        let peers: Vec<PathBuf> = installed.into_iter().chain(self.peer.iter().cloned()).collect();
+        let contenders = setting.contenders(!self.no_own, &peers)?;
         Ok((setting, contenders))
     }
 
     fn selected(&self) -> Result<Vec<&'static Measurement>> {
         let is_selected = |name: &str| match self.only.as_slice() {
-            [] => self.all || page::MEASUREMENTS.contains(&name),
+            [] => self.all || figures::names().contains(&name),
             prefixes => prefixes.iter().any(|prefix| name.starts_with(prefix)),
         };
         let selected: Vec<_> = MEASUREMENTS.iter().filter(|m| is_selected(m.name)).collect();
@@ -265,18 +213,30 @@ impl Bench {
         }
         Ok(selected)
     }
+}
 
-    fn contenders(&self, tanist: &Path, scratch: &Path) -> Result<Vec<Contender>> {
+impl Setting {
+    /// Builds Tanist unless a binary is given.
+    fn new(tanist: Option<PathBuf>, port: u16) -> Result<Setting> {
+        let tanist = tanist.map_or_else(shipped_binary, Ok)?;
+        // It is started in other directories.
+        let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
+        let scratch = target_dir().join("bench");
+        std::fs::create_dir_all(&scratch)?;
+        Ok(Setting { tanist, port, quick: false, connections: 1, rows: None, scratch })
+    }
+
+    /// Returns Tanist, if it is measured, and then the peers.
+    fn contenders(&self, with_own: bool, peers: &[PathBuf]) -> Result<Vec<Contender>> {
         let mut out = Vec::new();
-        if !self.no_own {
+        if with_own {
             // The name selects the program.
-            let server = scratch.join("tanist-server");
+            let server = self.scratch.join("tanist-server");
             let _ = std::fs::remove_file(&server);
-            std::os::unix::fs::symlink(tanist, &server)?;
-            out.push(Contender { name: server::version(tanist)?, server, sentinel: None });
+            std::os::unix::fs::symlink(&self.tanist, &server)?;
+            out.push(Contender { name: server::version(&self.tanist)?, server, sentinel: None });
         }
-        let installed = (!self.no_redis).then(|| PathBuf::from("/usr/bin/redis-server"));
-        for path in installed.iter().chain(&self.peer) {
+        for path in peers {
             let file = path.file_name().and_then(|f| f.to_str()).context("a peer is a path to its server")?;
             let sentinel = path.with_file_name(file.replace("-server", "-sentinel"));
             out.push(Contender {

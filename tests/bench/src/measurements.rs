@@ -3,9 +3,10 @@
 use anyhow::{Context as _, Result};
 
 use self::Method::{Alone, InTurns};
+use super::results::Results;
 use super::{
     Contender, Sample, Setting, bullmq, clients, cluster, cores, counts, cpu, elements, failover, file,
-    fullsync, growth, memory, proxy, quorum, replica, snapshot, stalls, sweep, tls,
+    fullsync, growth, machine, memory, proxy, quorum, replica, snapshot, stalls, sweep, tls,
 };
 
 /// Rows that are measured together.
@@ -28,8 +29,33 @@ pub(super) enum Method {
     InTurns(fn(&Setting, &[Contender]) -> Result<Columns>),
 }
 
+impl Measurement {
+    /// Makes these rounds from the load's core, and prints each value.
+    pub(super) fn run(&self, setting: &Setting, contenders: &[Contender], rounds: u32) -> Result<Results> {
+        machine::pin_load();
+        let awake = machine::keep_cores_awake();
+        if awake.is_none() {
+            eprintln!(
+                "no access to /dev/cpu_dma_latency: idle cores sleep, and waking them counts as CPU time of the servers"
+            );
+        }
+        let mut results = Results::default();
+        for round in 1..=rounds {
+            let columns = self.measure.round(setting, contenders);
+            let columns = columns.with_context(|| format!("{}, round {round}", self.name))?;
+            for (contender, samples) in contenders.iter().zip(columns) {
+                for sample in samples {
+                    println!("{:<28} {:<16} {:>12.3}", sample.row, contender.name, sample.value);
+                    results.add(self.name, &contender.name, sample);
+                }
+            }
+        }
+        Ok(results)
+    }
+}
+
 impl Method {
-    pub(super) fn round(&self, setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
+    fn round(&self, setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
         match self {
             Alone(measure) => {
                 contenders.iter().map(|one| measure(setting, one).with_context(|| one.name.clone())).collect()
@@ -185,10 +211,16 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
         measure: Alone(fullsync::time_and_stall),
     },
     Measurement {
-        name: "rejoin",
-        about: "Time from the end of a primary's pause until three members are in sync, in ms",
+        name: "rejoin-small",
+        about: "Time from the end of a primary's pause until three members with a million keys are in sync, in ms",
         rounds: 3,
-        measure: Alone(super::rejoin::rejoin),
+        measure: Alone(super::rejoin::small),
+    },
+    Measurement {
+        name: "rejoin-large",
+        about: "The same with 10 million keys",
+        rounds: 3,
+        measure: Alone(super::rejoin::large),
     },
     Measurement {
         name: "fullsync-one-core",

@@ -24,15 +24,22 @@ enum Resync {
     Full,
 }
 
+pub(super) fn small(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
+    rejoin(setting, contender, "small", 1_000_000)
+}
+
+pub(super) fn large(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
+    rejoin(setting, contender, "large", 10_000_000)
+}
+
 /// Only Tanist has quorum commit and differences.
-pub(super) fn rejoin(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let mut samples = Vec::new();
-    let most = if setting.quick { 200_000 } else { 10_000_000 };
-    for (size, keys) in [("", most), ("-tenth", most / 10)].into_iter().filter(|_| contender.own()) {
+fn rejoin(setting: &Setting, contender: &Contender, size: &str, keys: u64) -> Result<Vec<Sample>> {
+    let (mut samples, keys) = (Vec::new(), if setting.quick { keys / 50 } else { keys });
+    if contender.own() {
         let group = Group::start(setting, contender, keys)?;
         for (kind, resync) in [("difference", Resync::Difference), ("full", Resync::Full)] {
             samples.push(Sample {
-                row: format!("rejoin-{kind}{size}"),
+                row: format!("rejoin-{size}-{kind}"),
                 value: 1e3 * group.rejoin(resync)?.as_secs_f64(),
             });
         }

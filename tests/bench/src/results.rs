@@ -1,44 +1,38 @@
-//! The results of one run of one commit, and the file that stores them.
+//! The values that measurements have produced, and their tables.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
-use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
-use tanist_admin::output::to_json;
 
 use super::Sample;
 
+/// The name, the label and the unit of a row in a table.
+pub(super) type Row<'a> = (&'a str, &'a str, &'a str);
 /// The values of all rounds, by contender.
-type Row = BTreeMap<String, Vec<f64>>;
+type Values = BTreeMap<String, Vec<f64>>;
 
-#[derive(Debug, PartialEq, Deserialize, Serialize)]
+#[derive(Debug, Default, PartialEq, Deserialize, Serialize)]
 pub(super) struct Results {
-    /// The measured code, such as `commit 0123456789`.
-    pub(super) code: String,
-    pub(super) date: String,
-    pub(super) host: String,
-    /// In the order in which they were first measured.
+    /// In the order of the columns.
     contenders: Vec<String>,
     /// Rows by measurement and name.
-    measurements: BTreeMap<String, BTreeMap<String, Row>>,
+    measurements: BTreeMap<String, BTreeMap<String, Values>>,
 }
 
 impl Results {
-    pub(super) fn new(code: String, date: String, host: String) -> Results {
-        Results { code, date, host, contenders: Vec::new(), measurements: BTreeMap::new() }
+    pub(super) fn new(contenders: Vec<String>) -> Results {
+        Results { contenders, measurements: BTreeMap::new() }
     }
 
-    pub(super) fn load(path: &Path) -> Result<Results> {
-        let read = || -> Result<Results> { Ok(serde_json::from_slice(&fs::read(path)?)?) };
-        read().with_context(|| format!("no results in {}", path.display()))
+    pub(super) fn contenders(&self) -> &[String] {
+        &self.contenders
     }
 
-    pub(super) fn save(&self, path: &Path) -> Result<()> {
-        let json = to_json(self);
-        fs::write(path, format!("{json:#}")).with_context(|| format!("cannot write {}", path.display()))
+    /// Adds other measurements of the same contenders.
+    pub(super) fn extend(&mut self, other: Results) {
+        self.measurements.extend(other.measurements);
     }
 
     pub(super) fn add(&mut self, measurement: &str, contender: &str, sample: Sample) {
@@ -60,34 +54,62 @@ impl Results {
         self.contenders.iter().map(move |contender| (contender.as_str(), summary(contender)))
     }
 
+    /// Returns the summary of the first contender in this row.
+    pub(super) fn own(&self, name: &str) -> Result<Summary> {
+        self.row(name).next().and_then(|(_, own)| own).with_context(|| format!("no value in the row {name}"))
+    }
+
     /// Returns the names of the rows of a measurement.
     pub(super) fn rows(&self, measurement: &str) -> impl Iterator<Item = &str> {
         self.measurements.get(measurement).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
     }
 
-    /// Formats all rows of a measurement under their names. Returns `None` if it was not made.
-    pub(super) fn table(&self, measurement: &str) -> Option<String> {
-        let rows = self.measurements.get(measurement)?;
-        Some(self.markdown("Row", rows.keys().map(|name| (name.as_str(), name.as_str(), ""))))
+    /// Formats all rows of a measurement under their names.
+    pub(super) fn table(&self, measurement: &str) -> Result<String> {
+        self.markdown("Row", self.rows(measurement).map(|name| (name, name, "")), Summary::cell)
     }
 
-    /// Formats rows, given as name, label and unit, as a table. Rows without any value are left out.
+    /// Formats rows as a table with a column for each contender. Fails if a row has no value at all.
     pub(super) fn markdown<'a>(
         &self,
         title: &str,
-        rows: impl Iterator<Item = (&'a str, &'a str, &'a str)>,
-    ) -> String {
-        let rule = "---|".repeat(self.contenders.len() + 1);
-        let mut out = format!("| {title} | {} |\n|{rule}\n", self.contenders.join(" | "));
-        for (name, label, unit) in rows {
-            if self.row(name).any(|(_, summary)| summary.is_some()) {
-                let cell = |summary: Option<Summary>| summary.map_or("n/a".to_owned(), |s| s.cell(unit));
-                let cells: Vec<String> = self.row(name).map(|(_, summary)| cell(summary)).collect();
-                let _ = writeln!(out, "| {label} | {} |", cells.join(" | "));
-            }
-        }
-        out
+        rows: impl Iterator<Item = Row<'a>>,
+        cell: fn(Summary, &str) -> String,
+    ) -> Result<String> {
+        table(title, &self.contenders, rows, |name, unit| {
+            ensure!(self.row(name).any(|(_, summary)| summary.is_some()), "no value in the row {name}");
+            Ok(self
+                .row(name)
+                .map(|(_, summary)| summary.map_or("n/a".to_owned(), |s| cell(s, unit)))
+                .collect())
+        })
     }
+
+    /// Formats rows of the first contender. Each variant is a text for the `*` in their names, and a column's title.
+    pub(super) fn markdown_of_variants<'a>(
+        &self,
+        variants: &[(&str, &str)],
+        rows: impl Iterator<Item = Row<'a>>,
+    ) -> Result<String> {
+        let titles: Vec<String> = variants.iter().map(|(_, title)| (*title).to_owned()).collect();
+        table("Measurement", &titles, rows, |name, unit| {
+            variants.iter().map(|(text, _)| Ok(self.own(&name.replace('*', text))?.cell(unit))).collect()
+        })
+    }
+}
+
+/// `cells` gets the name and the unit of each row.
+fn table<'a>(
+    title: &str,
+    columns: &[String],
+    rows: impl Iterator<Item = Row<'a>>,
+    cells: impl Fn(&str, &str) -> Result<Vec<String>>,
+) -> Result<String> {
+    let mut out = format!("| {title} | {} |\n|{}\n", columns.join(" | "), "---|".repeat(columns.len() + 1));
+    for (name, label, unit) in rows {
+        let _ = writeln!(out, "| {label} | {} |", cells(name, unit)?.join(" | "));
+    }
+    Ok(out)
 }
 
 /// The rounds of one contender in one row.
@@ -108,9 +130,26 @@ impl Summary {
     }
 
     /// Formats the median with the unit, and the range if the rounds differ visibly.
-    fn cell(self, unit: &str) -> String {
-        let [median, min, max] = [self.median, self.min, self.max].map(number);
+    pub(super) fn cell(self, unit: &str) -> String {
+        let ([median, min, max], unit) = self.scaled(unit);
         if min == max { format!("{median}{unit}") } else { format!("{median}{unit} ({min} to {max})") }
+    }
+
+    /// Formats only the median with the unit.
+    pub(super) fn brief(self, unit: &str) -> String {
+        let ([median, ..], unit) = self.scaled(unit);
+        format!("{median}{unit}")
+    }
+
+    /// Returns the median, the minimum and the maximum with their unit, which is a larger one for long times.
+    fn scaled(self, unit: &str) -> ([String; 3], &str) {
+        let (divisor, unit) = match (unit, self.median) {
+            (" µs", 1e6..) => (1e6, " s"),
+            (" µs", 1e3..) => (1e3, " ms"),
+            (" ms", 1e3..) => (1e3, " s"),
+            _ => (1.0, unit),
+        };
+        ([self.median, self.min, self.max].map(|value| number(value / divisor)), unit)
     }
 }
 
@@ -135,7 +174,7 @@ pub(super) mod tests {
 
     /// Returns results in which `ours` has two rows and `a peer` one.
     pub(crate) fn example() -> Results {
-        let mut results = Results::new("commit abc".into(), "2026-01-01".into(), "2 cores".into());
+        let mut results = Results::default();
         let mut add =
             |row: &str, contender, value| results.add(row, contender, Sample { row: row.into(), value });
         for value in [30.0, 10.0, 20.0] {
@@ -147,20 +186,21 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn table_has_median_range_and_unit_of_measured_rows() {
-        let rows = [("gap-crash", "Crash", " ms"), ("absent", "Absent", ""), ("gap-hang", "Hang", " ms")];
+    fn table_has_median_range_and_unit() {
+        let rows = [("gap-crash", "Crash", " ms"), ("gap-hang", "Hang", " µs")];
         assert_eq!(
-            example().markdown("Pause", rows.into_iter()),
-            "| Pause | ours | a peer |\n|---|---|---|\n| Crash | 20 ms (10 to 30) | 2,000 ms |\n| Hang | 1,000 ms | n/a |\n"
+            example().markdown("Pause", rows.into_iter(), Summary::cell).unwrap(),
+            "| Pause | ours | a peer |\n|---|---|---|\n| Crash | 20 ms (10 to 30) | 2 s |\n| Hang | 1 ms | n/a |\n"
         );
     }
 
     #[test]
-    fn saved_results_load_unchanged() {
-        let dir = tanist_local::Directory::new("results").unwrap();
-        let path = dir.join("results.json");
-        example().save(&path).unwrap();
-        assert_eq!(Results::load(&path).unwrap(), example());
+    fn variants_are_columns_of_the_first_contender() {
+        let (variants, rows) = ([("crash", "Crash"), ("hang", "Hang")], [("gap-*", "Pause", "")]);
+        assert_eq!(
+            example().markdown_of_variants(&variants, rows.into_iter()).unwrap(),
+            "| Measurement | Crash | Hang |\n|---|---|---|\n| Pause | 20 (10 to 30) | 1,000 |\n"
+        );
     }
 
     #[test]

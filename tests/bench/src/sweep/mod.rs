@@ -149,8 +149,8 @@ fn require_all_commands(client: &mut Client) -> Result<()> {
     Ok(())
 }
 
-/// Returns the worst ratios of the first contender to the best of the others, and the geometric mean of all.
-pub(super) fn summary(results: &Results) -> Option<String> {
+/// Returns the ratio of the first contender to the best of the others in each row, the worst first, and their geometric mean.
+fn ratios(results: &Results) -> (Vec<(f64, &str)>, f64) {
     let ratio = |row| {
         let mut medians = results.row(row).map(|(_, summary)| summary.map(|summary| summary.median));
         Some((medians.next()?? / medians.flatten().reduce(f64::min)?, row))
@@ -158,6 +158,28 @@ pub(super) fn summary(results: &Results) -> Option<String> {
     let mut ratios: Vec<(f64, &str)> = results.rows(NAME).filter_map(ratio).collect();
     ratios.sort_by(|a, b| b.0.total_cmp(&a.0));
     let mean = (ratios.iter().map(|(ratio, _)| ratio.ln()).sum::<f64>() / ratios.len() as f64).exp();
+    (ratios, mean)
+}
+
+/// Returns the summary for the manual, which names the worst rows.
+pub(super) fn paragraph(results: &Results) -> Option<String> {
+    let (ratios, mean) = ratios(results);
+    let behind = ratios.iter().filter(|(ratio, _)| *ratio > 1.01);
+    let worst = behind.clone().take(WORST).map(|(ratio, row)| format!("`{row}` ({ratio:.2})"));
+    let worst = worst.collect::<Vec<_>>().join(", ");
+    let text = format!(
+        "Over its {} rows, the geometric mean of Tanist's CPU time is {mean:.2} of that of the better peer. \
+         Tanist is more than 1% above that peer in {} of them.",
+        ratios.len(),
+        behind.count()
+    );
+    let list = if worst.is_empty() { worst } else { format!(" The highest ratios are those of {worst}.") };
+    (!ratios.is_empty()).then(|| text + &list)
+}
+
+/// Returns the worst ratios, and the geometric mean of all.
+pub(super) fn summary(results: &Results) -> Option<String> {
+    let (ratios, mean) = ratios(results);
     let behind = ratios.iter().filter(|(ratio, _)| *ratio > 1.0).count();
     let lines =
         ratios.iter().take(behind.max(WORST)).map(|(ratio, row)| format!("{:>6}  {row}\n", number(*ratio)));
