@@ -6,7 +6,7 @@ use std::process::Stdio;
 use serde_json::Value;
 use tanist_local::{Directory, Server, ports};
 
-use crate::support::{call, command, text};
+use crate::support::{call, cluster_topology, command, text};
 
 /// A cluster of `tanist up`, from a topology file.
 struct Cluster {
@@ -17,14 +17,11 @@ struct Cluster {
 impl Cluster {
     fn start(lines: &str) -> Cluster {
         let cluster = Cluster { dir: Directory::new("shards").unwrap(), port: ports::free_block(8).unwrap() };
-        let node = |port| {
-            format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
-        };
-        let nodes: String = (cluster.port..cluster.port + 4).map(node).collect();
+        // The file may have capitals and the line ends of Windows.
+        let nodes = cluster_topology(cluster.port).replace("shards 2\n", "Shards 2\r\n");
         // The tests rely on the first roles, which a busy machine must not change.
         let patience = "node-directive cluster-silent-after 3000\nnode-directive cluster-node-timeout 3000\n";
-        std::fs::write(cluster.dir.join("topology"), format!("Shards 2\r\n{nodes}{patience}{lines}"))
-            .unwrap();
+        std::fs::write(cluster.dir.join("topology"), format!("{nodes}{patience}{lines}")).unwrap();
         cluster.expect("check topology", 0, "a cluster, 2 shards and 4 nodes, good");
         cluster.expect("up --detach --topology topology", 0, "RedisCluster(");
         cluster

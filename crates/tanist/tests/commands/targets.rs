@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tanist_local::{Server, ports};
 
-use crate::support::{GroupDir, call, command, directory, fails, json_of, succeeds, text};
+use crate::support::{GroupDir, call, cluster_topology, command, directory, fails, json_of, succeeds, text};
 
 const PASSWORD: &str = "hunter@2";
 
@@ -123,12 +123,8 @@ fn announced_address_that_leads_to_another_group_is_not_used() {
 fn failover_replaces_the_primary_of_the_chosen_shard_only() {
     let dir = GroupDir::new("cluster");
     let port = dir.port;
-    let node = |port| {
-        format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
-    };
     let patience = "node-directive cluster-silent-after 5000\nnode-directive cluster-node-timeout 5000\n";
-    let topology = format!("shards 2\n{}{patience}", String::from_iter((port..port + 4).map(node)));
-    std::fs::write(dir.parent.join("topology"), topology).unwrap();
+    std::fs::write(dir.parent.join("topology"), cluster_topology(port) + patience).unwrap();
     let run = |line: &str| run(&dir.parent, &[], line);
     succeeds(run("up --detach --topology topology"), "ready");
     let primaries = || {

@@ -65,6 +65,15 @@ pub(crate) fn call(port: u16, line: &str) -> String {
     reply.unwrap_or_else(|error| error.to_string())
 }
 
+/// Returns a topology file with two shards of two nodes, on eight ports from `first` on. Their bus uses four of these, because
+/// the usual ones may be those of clients.
+pub(crate) fn cluster_topology(first: u16) -> String {
+    let node = |port| {
+        format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
+    };
+    format!("shards 2\n{}", String::from_iter((first..first + 4).map(node)))
+}
+
 /// The directory and the ports of a group of `tanist up`. Stops the group when dropped.
 pub(crate) struct GroupDir {
     /// It does not exist at first.
@@ -90,15 +99,11 @@ impl GroupDir {
         dir
     }
 
-    /// Starts two shards of two nodes. Their bus uses reserved ports too, because the usual ones may be those of clients.
+    /// Starts the cluster of [`cluster_topology`] with these options of `tanist up`.
     pub(crate) fn cluster(name: &str, options: &[&str]) -> GroupDir {
         let dir = GroupDir::new(name);
-        let node = |port| {
-            format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
-        };
-        let (file, nodes) =
-            (dir.parent.join("topology"), String::from_iter((dir.port..dir.port + 4).map(node)));
-        std::fs::write(&file, format!("shards 2\n{nodes}")).unwrap();
+        let file = dir.parent.join("topology");
+        std::fs::write(&file, cluster_topology(dir.port)).unwrap();
         succeeds(
             dir.run(&[&["up", "--detach", "--topology", file.to_str().unwrap()], options].concat()),
             "ready",
