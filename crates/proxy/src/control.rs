@@ -162,7 +162,7 @@ pub(crate) async fn send_confirmations(
             read = read_some(&mut stream, &mut input) => {
                 let text = String::from_utf8_lossy(&input[..read?]);
                 let error = io::Error::other(format!("it has refused a connection of the proxy itself: {}", text.trim_end()));
-                shared.note_failure(&error);
+                shared.note_failure(node, &error);
                 return Err(error);
             }
         };

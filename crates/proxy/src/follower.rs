@@ -17,6 +17,7 @@ use tanist_topology::{DEFAULT_NAME, Endpoint, hosts};
 use tanist_types::Mono;
 use tokio::sync::watch;
 
+use crate::reasons::FailureLog;
 use crate::{Log, RETRY, reasons};
 
 /// Maximum time between two requests to a sentinel.
@@ -122,7 +123,7 @@ impl Follower {
         });
     }
 
-    /// Follows one sentinel. Each new failure is printed once.
+    /// Follows one sentinel.
     fn run(self: &Arc<Self>, sentinel: &Endpoint) {
         let (listener, address, asker) = (Arc::clone(self), sentinel.clone(), thread::current());
         thread::spawn(move || {
@@ -132,9 +133,9 @@ impl Follower {
                 thread::sleep(LISTEN_RETRY);
             }
         });
-        let mut reported = String::new();
+        let mut failures = FailureLog::new("sentinel", sentinel, self.log);
         while self.needs(&thread::current())
-            && let Err(error) = self.follow(sentinel)
+            && let Err(error) = self.follow(sentinel, &mut failures)
         {
             let failure = match error.downcast_ref::<io::Error>() {
                 Some(cause) if cause.kind() == io::ErrorKind::PermissionDenied => {
@@ -143,10 +144,7 @@ impl Follower {
                 Some(cause) => reasons::of_failure(cause),
                 None => format!("{error:#}"),
             };
-            if failure != reported {
-                self.log(format_args!("sentinel {sentinel}: {failure}"));
-            }
-            reported = failure;
+            failures.note_failure(failure);
             thread::sleep(RETRY);
         }
     }
@@ -175,7 +173,7 @@ impl Follower {
         Ok(())
     }
 
-    fn follow(self: &Arc<Self>, sentinel: &Endpoint) -> Result<()> {
+    fn follow(self: &Arc<Self>, sentinel: &Endpoint, failures: &mut FailureLog) -> Result<()> {
         let mut client = self.connect(sentinel)?;
         let (mut name, mut may_describe) = (self.choose_name(&mut client)?, true);
         let (id, mut others, mut list_at) = (sentinels::id(&mut client), Vec::new(), Some(Mono::ZERO));
@@ -187,10 +185,16 @@ impl Follower {
                 name = self.choose_name(&mut client)?;
             }
             if may_describe && list_at.is_some_and(|at| at <= asked_at) {
-                let listed = list_others(&mut client, &name, self.log)?;
+                let listed = list_others(&mut client, &name)?;
+                if listed.is_none() {
+                    self.log(format_args!(
+                        "sentinel {sentinel}: the proxy cannot find new sentinels there. Give its user +sentinel|sentinels"
+                    ));
+                }
                 (list_at, others) =
                     (listed.as_ref().map(|_| asked_at + LIST_POLL), listed.unwrap_or_default());
             }
+            failures.note_reply();
             thread::sleep(MIN_POLL);
             thread::park_timeout(POLL);
         }
@@ -219,12 +223,12 @@ impl Follower {
         self.route.send_modify(|route| {
             route.report(sentinel, view);
             if self.primary.borrow().as_ref() != route.primary() {
-                self.primary.send_replace(route.primary().cloned());
+                let former = self.primary.send_replace(route.primary().cloned());
                 match route.primary() {
-                    Some(Address { host, port }) => {
-                        self.log(format_args!("the primary is {}", Endpoint::new(host, *port)))
-                    }
-                    None => self.log("the sentinels do not know the primary"),
+                    Some(new) => self.log(reasons::of_primary("the primary", new, former.as_ref())),
+                    None => self.log(
+                        "no sentinel names a primary, so new clients wait. If that lasts, `tanist status` shows the reason",
+                    ),
                 }
             }
         });
@@ -237,10 +241,9 @@ fn address(Endpoint { host, port }: Endpoint) -> Address {
 }
 
 /// Requests the other sentinels of a group. Returns `None` if the user lacks `SENTINEL SENTINELS`.
-fn list_others(client: &mut Client, name: &str, log: Log) -> Result<Option<Vec<(SentinelId, Address)>>> {
+fn list_others(client: &mut Client, name: &str) -> Result<Option<Vec<(SentinelId, Address)>>> {
     let reply = client.call(&["SENTINEL", "SENTINELS", name])?;
     if reply.as_error().is_some_and(|error| error.starts_with(b"NOPERM")) {
-        log(&"the proxy cannot learn of new sentinels, because its user lacks +sentinel|sentinels");
         return Ok(None);
     }
     let listed = items(&reply).iter().filter_map(|item| Listing::read(&fields(item)).ok());

@@ -23,6 +23,7 @@ mod relaying;
 mod session;
 mod workers;
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
@@ -106,8 +107,8 @@ struct Shared {
     certificate: tls::Current,
     encryption: Option<Arc<ClientConfig>>,
     phase: watch::Sender<Phase>,
-    /// The last failure of a connection to a node that was printed.
-    failure: Mutex<String>,
+    /// For each node, the last failure of a connection to it that was printed.
+    failures: Mutex<BTreeMap<Address, String>>,
 }
 
 impl Options {
@@ -173,7 +174,7 @@ impl Options {
             certificate,
             encryption,
             phase: watch::Sender::new(Phase::Serving),
-            failure: Mutex::default(),
+            failures: Mutex::default(),
         });
         if let Some(listener) = metrics {
             let shared = Arc::clone(&shared);
@@ -233,14 +234,14 @@ impl Shared {
     }
 
     /// Prints why a connection to a node has failed, unless that is usual in a failover or was the last reason too.
-    fn note_failure(&self, error: &io::Error) {
+    fn note_failure(&self, node: &Address, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
-        let mut last = lock(&self.failure);
-        if ![BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof].contains(&error.kind())
-            && *last != reasons::of_failure(error)
-        {
-            *last = reasons::of_failure(error);
-            self.log(format_args!("a connection to the primary has failed: {last}"));
+        if [BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof].contains(&error.kind()) {
+            return;
+        }
+        let failure = reasons::of_failure(error);
+        if lock(&self.failures).insert(node.clone(), failure.clone()).as_ref() != Some(&failure) {
+            self.log(format_args!("a connection to the primary {node} has failed: {failure}"));
         }
     }
 
@@ -302,7 +303,9 @@ async fn accept_all<L>(listener: Option<L>, log: Log, accept: impl AsyncFn(&L) -
     loop {
         let Err(error) = accept(&listener).await else { continue };
         if last_failure.replace(error.kind()) != Some(error.kind()) {
-            log(&format_args!("cannot accept a client: {error}"));
+            log(&format_args!(
+                "cannot accept a client: {error}. The proxy keeps trying; if that lasts, check its memory and `ulimit -n`"
+            ));
         }
         sleep(RETRY).await;
     }

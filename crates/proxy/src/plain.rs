@@ -56,7 +56,7 @@ async fn connect(
         let attempt = async {
             if let Some(address) = address
                 && let Ok(stream) =
-                    dialer.open(&address).await.inspect_err(|error| shared.note_failure(error))
+                    dialer.open(&address).await.inspect_err(|error| shared.note_failure(&address, error))
             {
                 return Some(stream);
             }

@@ -37,6 +37,7 @@ struct Relay<'a> {
     session: Session,
     client: &'a mut Transport,
     shared: &'a Shared,
+    follower: &'a Follower,
     worker: &'a Worker,
     held: Share<'a>,
     buffered: Share<'a>,
@@ -67,6 +68,7 @@ pub(crate) async fn serve(
         session,
         client,
         shared,
+        follower,
         worker,
         held,
         buffered,
@@ -76,7 +78,7 @@ pub(crate) async fn serve(
         needs_socket: false,
         is_draining: false,
     };
-    let end = relay.run(follower, dialer).await;
+    let end = relay.run(dialer).await;
     if end == End::NeedsPlain {
         return Ok(Some(relay.session.unsent_requests().to_vec()));
     }
@@ -88,8 +90,8 @@ pub(crate) async fn serve(
 }
 
 impl Relay<'_> {
-    async fn run(&mut self, follower: &Follower, dialer: &Dialer) -> End {
-        let (mut primary, mut pause) = (follower.primary.subscribe(), Duration::ZERO);
+    async fn run(&mut self, dialer: &Dialer) -> End {
+        let (mut primary, mut pause) = (self.follower.primary.subscribe(), Duration::ZERO);
         loop {
             let address = primary.borrow_and_update().clone();
             let ended = tokio::select! {
@@ -106,7 +108,7 @@ impl Relay<'_> {
             if let Err(end) = self.session.disconnected(why, self.now()) {
                 return end;
             }
-            follower.refresh();
+            self.follower.refresh();
             let is_new = was_served || *primary.borrow() != address;
             pause = if is_new { Duration::ZERO } else { self.shared.next_pause(pause, why) };
         }
@@ -128,10 +130,11 @@ impl Relay<'_> {
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            timeout(DIAL_TIMEOUT, open(address?))
+            let address = address?;
+            timeout(DIAL_TIMEOUT, open(address))
                 .await
                 .ok()?
-                .inspect_err(|error| shared.note_failure(error))
+                .inspect_err(|error| shared.note_failure(address, error))
                 .ok()
         });
         let mut node = self.relay_during(None, dial).await?.ok_or(LOST)?;
@@ -256,7 +259,8 @@ impl Relay<'_> {
             Poll::Pending => written.map(|count| count > 0).map_err(|_| LOST),
             Poll::Ready(Ok(0)) => Err(LOST),
             Poll::Ready(Err(error)) => {
-                self.shared.note_failure(&error);
+                // A connection ends when its node is replaced.
+                self.follower.primary.borrow().iter().for_each(|node| self.shared.note_failure(node, &error));
                 Err(LOST)
             }
             Poll::Ready(Ok(count)) => {

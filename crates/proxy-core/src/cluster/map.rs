@@ -35,9 +35,16 @@ impl Map {
         self.shards.get(&shard).map(|shard| &shard.primary)
     }
 
-    /// Returns all shards with their primaries, also those without slots.
-    pub fn primaries(&self) -> impl Iterator<Item = (ShardId, &Address)> {
-        self.shards.iter().map(|(id, shard)| (*id, &shard.primary))
+    /// Names a shard by its first ranges of slots, as `tanist status` does.
+    #[must_use]
+    pub fn shard_name(&self, shard: ShardId) -> String {
+        const SHOWN: usize = 3;
+        let mut ranges = self.ranges.iter().filter(|(_, owner)| *owner == shard);
+        let shown = Vec::from_iter(ranges.by_ref().take(SHOWN).map(|(range, _)| range.to_string())).join(",");
+        match ranges.count() {
+            0 => format!("slots {shown}"),
+            more => format!("slots {shown} and {more} more ranges"),
+        }
     }
 
     /// Returns whether the primary of a shard is known to work.
@@ -67,7 +74,9 @@ impl Map {
         (range.first <= slot).then_some(*shard)
     }
 
-    pub(super) fn has_slots(&self, shard: ShardId) -> bool {
+    /// Returns whether a shard has slots.
+    #[must_use]
+    pub fn has_slots(&self, shard: ShardId) -> bool {
         self.shards.get(&shard).is_some_and(|shard| shard.has_slots)
     }
 }

@@ -147,8 +147,9 @@ impl<'a> Relay<'a> {
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            let dialed = timeout(DIAL_TIMEOUT, dialer.open_shared(&address?, &worker.pool)).await;
-            dialed.ok()?.inspect_err(|error| worker.shared.note_failure(error)).ok()
+            let address = address?;
+            let dialed = timeout(DIAL_TIMEOUT, dialer.open_shared(&address, &worker.pool)).await;
+            dialed.ok()?.inspect_err(|error| worker.shared.note_failure(&address, error)).ok()
         };
         let control = Control::of(shard, self.cluster, worker);
         Upstream { shard, control, node, connection: Connection::Dialing(Box::pin(connect)), pause }
@@ -235,7 +236,7 @@ impl<'a> Relay<'a> {
             Poll::Pending => Ok(false),
             Poll::Ready(Ok(0)) => Err(Interruption::Lost),
             Poll::Ready(Err(error)) => {
-                shared.note_failure(&error);
+                upstream.node.0.iter().for_each(|node| shared.note_failure(node, &error));
                 Err(Interruption::Lost)
             }
             Poll::Ready(Ok(count)) => {

@@ -20,6 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::clients::connector;
 use crate::control::read_some;
+use crate::reasons::FailureLog;
 use crate::relaying::DIAL_TIMEOUT;
 use crate::{RETRY, Shared, lock, reasons};
 
@@ -75,11 +76,12 @@ impl Cluster {
             return;
         }
         self.map.send_replace(Arc::new(new.clone()));
-        for (shard, primary) in
-            new.primaries().filter(|(shard, primary)| old.primary(*shard) != Some(primary))
-        {
-            let primary = Endpoint::new(&primary.host, primary.port);
-            shared.log(format_args!("the primary of the shard {shard} is {primary}"));
+        for shard in new.owners() {
+            let former = old.primary(shard).filter(|_| old.has_slots(shard));
+            if let Some(primary) = new.primary(shard).filter(|primary| former != Some(primary)) {
+                let subject = format!("the primary of {}", new.shard_name(shard));
+                shared.log(reasons::of_primary(&subject, primary, former));
+            }
         }
     }
 
@@ -105,11 +107,12 @@ pub(crate) async fn follow(cluster: Arc<Cluster>, shared: Arc<Shared>) -> ! {
     }
 }
 
-/// Follows one node. Each new failure is printed once.
+/// Follows one node.
 async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) -> ! {
-    let (mut account, mut reported) = (cluster.given.account.clone(), String::new());
+    let mut account = cluster.given.account.clone();
+    let mut failures = FailureLog::new("node", &Endpoint::new(&node.host, node.port), shared.log);
     loop {
-        let Err(error) = ask(&node, &account, &cluster, &shared).await;
+        let Err(error) = ask(&node, &account, &cluster, &shared, &mut failures).await;
         cluster.update(&shared, |survey| survey.disconnected(&node, shared.clock.mono()));
         let (failure, pause) = match error.downcast_ref::<io::Error>() {
             Some(cause) => (reasons::of_failure(cause), RETRY),
@@ -122,15 +125,18 @@ async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) 
                 (error.to_string(), REFUSAL_PAUSE)
             }
         };
-        if failure != reported {
-            shared.log(format_args!("node {}: {failure}", Endpoint::new(&node.host, node.port)));
-        }
-        reported = failure;
+        failures.note_failure(failure);
         sleep(pause).await;
     }
 }
 
-async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shared) -> Result<!> {
+async fn ask(
+    node: &Address,
+    account: &Account,
+    cluster: &Cluster,
+    shared: &Shared,
+    failures: &mut FailureLog,
+) -> Result<!> {
     let dialed = timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await;
     let mut connection = Connection { stream: dialed.map_err(io::Error::from)??, decoder: Decoder::new() };
     // A node that needs no password refuses one, so a failed login counts only if the request fails too.
@@ -142,7 +148,7 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
             connection.call(|out| encode_command(out, &["AUTH", user, password].map(str::as_bytes))).await?,
         );
     }
-    let (mut last, mut known) = (None::<Value>, Membership::Possible);
+    let (mut last, mut membership) = (None::<Value>, Membership::Possible);
     loop {
         let reply =
             connection.call(|out| map::put_request(out, last.as_ref().and_then(Value::as_bytes))).await?;
@@ -151,12 +157,13 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
             let error = login.as_ref().and_then(Value::as_error).filter(|_| is_login).unwrap_or(error);
             bail!("{}", explain(&String::from_utf8_lossy(error)));
         }
-        let report =
-            reply.as_bytes().and_then(Report::parse).context("its reply to TANIST MAP is malformed")?;
-        let before = known;
-        cluster.update(shared, |survey| known = survey.report(node, report, shared.clock.mono()));
-        if let Some(warning) = warning(known).filter(|_| known != before) {
-            shared.log(format_args!("node {}: {warning}", Endpoint::new(&node.host, node.port)));
+        let report = reply.as_bytes().and_then(Report::parse).context(
+            "its reply to TANIST MAP is malformed. Check that this address is that of a Tanist node",
+        )?;
+        cluster.update(shared, |survey| membership = survey.report(node, report, shared.clock.mono()));
+        match warning(membership) {
+            Some(warning) => failures.note_failure(warning.to_owned()),
+            None => failures.note_reply(),
         }
         last = Some(reply);
     }
@@ -165,7 +172,9 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
 fn warning(membership: Membership) -> Option<&'static str> {
     match membership {
         Membership::Possible => None,
-        Membership::Foreign => Some("it belongs to another cluster, and is ignored"),
+        Membership::Foreign => {
+            Some("it belongs to another cluster, and is ignored. If --cluster names it, remove it there")
+        }
         Membership::Tied => {
             Some("the given nodes belong to different clusters, so none is served. Correct --cluster")
         }

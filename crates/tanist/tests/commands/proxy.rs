@@ -7,7 +7,7 @@ use tanist_client::Client;
 use tanist_local::process::{Identity, Process, Signal};
 use tanist_local::{TIMEOUT, ports, wait_until};
 
-use crate::support::{GroupDir, call, command, connect, json_of, text};
+use crate::support::{GroupDir, call, command, connect, json_of, succeeds, text};
 
 const PATIENT: &[&str] = &[
     "--quorum-commit",
@@ -127,6 +127,31 @@ fn proxy_follows_a_failover_after_its_only_given_sentinel_is_gone() {
     assert_eq!(client.call_line("INCR n").unwrap(), "2");
     wait_until("the next attempt is refused", || proxy.log().contains("it refuses connections"));
     assert!(!proxy.log().contains("os error"), "{}", proxy.log());
+}
+
+#[test]
+fn log_of_a_cluster_names_shards_by_slots_and_nodes_by_addresses() {
+    let cluster = GroupDir::cluster("proxy-log", &["--down-after", "30s"]);
+    let ([first, second], port) =
+        ([0, 2].map(|node| ports::local(cluster.port + node)), ports::free_block(1).unwrap());
+    let line = format!("proxy --bind 127.0.0.1 --port {port} --cluster {first}");
+    let proxy = Process::logged(command().args(line.split(' ')), cluster.parent.join("proxy.log")).unwrap();
+    let logs = |text: String| wait_until(&text, || proxy.log().contains(&text));
+    logs(format!("the primary of slots 0-8191 is {first}"));
+    succeeds(cluster.run(&["failover", "--slot", "0"]), "");
+    logs(format!(
+        "the primary of slots 0-8191 is {second}, which has replaced {first}. The proxy follows it; no action"
+    ));
+    assert!(
+        !proxy.log().split(|c: char| !c.is_ascii_hexdigit()).any(|word| word.len() >= 16),
+        "{}",
+        proxy.log()
+    );
+
+    call(cluster.port, "SHUTDOWN");
+    logs(format!("node {first}: it refuses connections. The proxy keeps trying; start it"));
+    succeeds(cluster.run(&["up", "--detach"]), "ready");
+    logs(format!("node {first}: it replies now"));
 }
 
 #[test]
