@@ -1943,7 +1943,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__watch)
-            opts="-u -h --for --writers --rate --max-gap --json --url --node --sentinel --cluster --dir --name --tls --cacert --cert --key --any-host --user --sentinel-user --help"
+            opts="-u -h --for --writers --rate --max-gap --accept-loss --json --url --node --sentinel --cluster --dir --name --tls --cacert --cert --key --any-host --user --sentinel-user --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -263,6 +263,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cert -d 'Certifi
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l accept-loss -d 'Also write so many keys that the group can evict its own'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l json -d 'Print the report as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l any-host -d 'Accept certificates of the authorities for any host'

@@ -342,6 +342,7 @@ _arguments "${_arguments_options[@]}" : \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
+'--accept-loss[Also write so many keys that the group can evict its own]' \
 '--json[Print the report as JSON]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \

@@ -11,21 +11,28 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use tanist_admin::cluster::Cluster;
+use tanist_admin::cluster::{Cluster, Map};
 use tanist_admin::output::{ms, print_report, print_stderr};
 use tanist_admin::target::{Fallback, Reached, TargetOptions};
 use tanist_admin::{duration, signals};
+use tanist_client::Account;
 use tanist_local::clients::checker::Tally;
+use tanist_local::clients::eviction;
 use tanist_local::clients::remote::{Clients, Findings};
 use tanist_local::clients::writers::{Load, WriterRecord};
+use tanist_local::drill::existing::Running as _;
 
 use crate::cli::at_least_one;
 use crate::directories::Local;
+
+/// Without `--for`, the rate of the clients leaves memory for at least this long.
+const MIN_OPEN_TIME: Duration = Duration::from_secs(600);
 
 /// Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes
 ///
 /// Ends with Ctrl-C. The group's data is not touched: the writes have keys of their own, which are deleted at the end. The
 /// exit status is 1 if an acknowledged write was lost, or if no write was acknowledged for longer than --max-gap.
+/// Near maxmemory, the clients write more slowly. Before they could evict a key, the command ends with exit status 1.
 #[derive(Args, Debug)]
 #[command(mut_arg("user", |option| option.hide(true)), mut_arg("sentinel_user", |option| option.hide(true)))]
 pub(crate) struct Watch {
@@ -41,6 +48,9 @@ pub(crate) struct Watch {
     /// Longest accepted time without an acknowledged write; a bare number means milliseconds
     #[arg(long, value_name = "TIME", value_parser = duration::millis)]
     max_gap: Option<Duration>,
+    /// Also write so many keys that the group can evict its own
+    #[arg(long)]
+    accept_loss: bool,
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
@@ -78,21 +88,32 @@ impl Watch {
     /// Runs until Ctrl-C or the time limit. Returns whether the group kept all writes without a long gap.
     pub(crate) fn execute(&self) -> Result<bool> {
         let stop = signals::stop_flag()?;
-        let load =
-            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
-        let (all, is_cluster) =
+        let (all, max_time, is_cluster) =
             match self.target.find(Fallback::Only, &Local)?.with_default_user()?.connect()? {
                 Reached::Group(mut group) => {
-                    (vec![(group.name.clone(), Clients::start(&mut group, load)?)], false)
+                    let nodes = group.state()?.nodes.into_iter().map(|node| node.address);
+                    let (load, max_time) = self.load(nodes, &group.node_account)?;
+                    (vec![(group.name.clone(), Clients::start(&mut group, load)?)], max_time, false)
                 }
-                Reached::Cluster(mut cluster) => (start_in_shards(&mut cluster, load)?, true),
+                Reached::Cluster(mut cluster) => {
+                    let map = cluster.survey()?.map;
+                    let nodes = map.nodes().iter().map(|node| &node.address);
+                    let (load, max_time) = self.load(nodes, &cluster.account)?;
+                    (start_in_shards(&cluster, &map, load)?, max_time, true)
+                }
                 Reached::Node(address) => return Err(Reached::lone(&address)),
             };
         let name = if is_cluster { format!("{} shards", all.len()) } else { all[0].0.clone() };
         print_stderr(format_args!("writing to {name}; Ctrl-C ends and reports"));
-        let deadline = self.limit.map(|limit| Instant::now() + limit);
+        let deadline = self.limit.or(max_time).and_then(|limit| Instant::now().checked_add(limit));
         while !stop.load(Ordering::Relaxed) && deadline.is_none_or(|deadline| Instant::now() < deadline) {
             sleep(Duration::from_millis(20));
+        }
+        let is_cut_short = self.limit.is_none() && !stop.load(Ordering::Relaxed);
+        if is_cut_short {
+            print_stderr(
+                "ending early, because more keys could evict yours. To watch longer, lower --rate or --writers",
+            );
         }
         let durations: Vec<Duration> =
             all.iter().map(|(_, clients)| clients.start_time().elapsed()).collect();
@@ -108,16 +129,29 @@ impl Watch {
         let is_good = |r: &Report| {
             self.max_gap.is_none_or(|max| r.gap_ms <= ms(max)) && r.lost + r.wrong + r.refused_present == 0
         };
-        Ok(reports.iter().all(is_good))
+        Ok(reports.iter().all(is_good) && !is_cut_short)
+    }
+
+    /// Returns a load that evicts no key of these nodes, and the time for which that holds if it is limited.
+    fn load(
+        &self,
+        nodes: impl IntoIterator<Item: AsRef<str>>,
+        account: &Account,
+    ) -> Result<(Load, Option<Duration>)> {
+        let mut load =
+            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
+        let nodes = if self.accept_loss { Vec::new() } else { eviction::describe(nodes, account) };
+        let max_time = eviction::prevent(&mut load, self.limit.unwrap_or(MIN_OPEN_TIME), &nodes)?;
+        Ok((load, max_time))
     }
 }
 
 /// Starts the clients of each shard. Returns them with its name.
-fn start_in_shards(cluster: &mut Cluster, load: Load) -> Result<Vec<(String, Clients)>> {
-    let (map, mut all) = (cluster.survey()?.map, Vec::new());
+fn start_in_shards(cluster: &Cluster, map: &Map, load: Load) -> Result<Vec<(String, Clients)>> {
+    let mut all = Vec::new();
     ensure!(map.owners().next().is_some(), "no node of that cluster has slots");
     for primary in map.owners() {
-        match Clients::of_shard(cluster, &map, primary, load) {
+        match Clients::of_shard(cluster, map, primary, load) {
             Ok(clients) => all.push((primary.shard_name(), clients)),
             Err(error) => {
                 all.into_iter().for_each(|(_, clients)| _ = clients.finish());

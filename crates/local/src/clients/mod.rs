@@ -2,6 +2,7 @@
 
 pub mod checker;
 pub mod events;
+pub mod eviction;
 pub mod finder;
 pub(crate) mod loss;
 pub(crate) mod refusals;

@@ -1,7 +1,6 @@
 //! Failover drills: clients write, a fault is injected, and a report shows what was lost and whether that was allowed.
 
 pub mod durability;
-pub mod eviction;
 pub mod existing;
 pub mod faults;
 pub mod full_disk;
@@ -63,6 +62,13 @@ pub struct Options {
     pub extra_directives: ExtraDirectives,
     /// Set to stop the drill early: the fault is undone, and the drill's keys are deleted.
     pub stop: Arc<AtomicBool>,
+}
+
+impl Options {
+    /// Returns how long the clients write if the failover and the recovery reach their time limits.
+    pub fn longest_time(&self) -> Duration {
+        self.warm_up + self.down_for.unwrap_or_default() + self.patience * 2
+    }
 }
 
 /// If the old primary returns before a failover, it must stay the primary this long before the drill continues.

@@ -17,10 +17,11 @@ use tanist_admin::duration::{millis, seconds, within};
 use tanist_admin::target::{Fallback, Reached, Shape, Target, TargetOptions};
 use tanist_admin::{output, signals};
 use tanist_client::Account;
+use tanist_local::clients::eviction;
 use tanist_local::clients::writers::Load;
 use tanist_local::drill::existing::{Running, replace_primary};
 use tanist_local::drill::report::{Report, Run};
-use tanist_local::drill::{Fault, Options, PHASES, eviction, own_data, run, stopped};
+use tanist_local::drill::{Fault, Options, PHASES, own_data, run, stopped};
 use tanist_local::group::temporary::{abandon_on_stop, version};
 use tanist_local::group::{LocalGroup, view};
 
@@ -196,7 +197,8 @@ impl Drill {
         if !self.accept_loss {
             own_data::require_safe(&group.layout, &options)?;
             let nodes = group.layout.nodes().map(|node| Ok(group.layout.login(node)?.describe()?));
-            eviction::prevent(&mut options, &nodes.collect::<Result<Vec<_>>>()?)?;
+            let time = options.longest_time();
+            eviction::prevent(&mut options.load, time, &nodes.collect::<Result<Vec<_>>>()?)?;
         }
         let run = run(&mut group, &options, &mut |phase| show(bar, phase))?;
         Ok((run, version(&group.layout)))
@@ -212,9 +214,9 @@ impl Drill {
         let mut options = self.options(stop);
         if !self.accept_loss {
             // The drill itself refuses a group with a node that is down.
-            let nodes = running.state()?.nodes.into_iter();
-            let nodes = nodes.filter_map(|node| account.connect(&node.address).ok()?.describe().ok());
-            eviction::prevent(&mut options, &Vec::from_iter(nodes))?;
+            let nodes = running.state()?.nodes.into_iter().map(|node| node.address);
+            let time = options.longest_time();
+            eviction::prevent(&mut options.load, time, &eviction::describe(nodes, account))?;
         }
         let run = replace_primary(running, &options, &mut |phase| show(bar, phase))?;
         let mut primary = account.connect(&run.to)?;

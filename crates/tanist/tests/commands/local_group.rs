@@ -551,6 +551,26 @@ fn drill_evicts_no_key_of_a_running_group() {
 }
 
 #[test]
+fn watch_evicts_no_key_of_a_group_or_a_cluster() {
+    let options = ["--directive", "maxmemory-policy allkeys-lru", "--down-after", "30s"];
+    for dir in [GroupDir::started("watch-evicts", &options), GroupDir::cluster("watch-evicts", &options)] {
+        let mut primary = connect(dir.port);
+        primary.request(&["SET", "{b}mine", "1"]).unwrap();
+        let mut leave_free = |bytes: u64| {
+            let limit = primary.describe().unwrap().used_memory + bytes;
+            primary.request(&["CONFIG", "SET", "maxmemory", &limit.to_string()]).unwrap();
+        };
+        leave_free(2_000_000);
+        succeeds(dir.run(&["watch", "--for", "1", "--rate", "100000"]), "writes at most");
+        leave_free(100_000);
+        fails(dir.run(&["watch", "--for", "1"]), "could evict");
+        fails(dir.run(&["watch"]), "could evict");
+        assert_eq!(call(dir.port, "GET {b}mine"), "1");
+        succeeds(dir.run(&["watch", "--for", "100ms", "--accept-loss"]), "0 lost");
+    }
+}
+
+#[test]
 fn drill_shows_why_writes_are_refused() {
     let dir = directory("drill-refused");
     let mut command = drill_in(&dir, &["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]);
