@@ -78,6 +78,24 @@ fn name_nodes_without_file(case: &Case<'_>, finding: &mut Finding) {
     }
 }
 
+/// Gives each cause the severity of its worst result, sorts the findings by their urgency, and links the results to their causes.
+fn rank(findings: &mut [(&Rule, Finding)]) {
+    let sort_and_link = |findings: &mut [(&Rule, Finding)]| {
+        findings.sort_by_key(|(_, finding)| Reverse((finding.severity, finding.guards_data)));
+        let links = Vec::from_iter(findings.iter().map(|(_, finding)| &finding.links));
+        // A fix that saves data is never hidden.
+        let causes = causes(&links, |_, result| !findings[result].1.guards_data);
+        findings.iter_mut().zip(causes).for_each(|((_, finding), cause)| finding.cause = cause);
+    };
+    sort_and_link(findings);
+    for result in 0..findings.len() {
+        if let Finding { cause: Some(cause), severity, .. } = findings[result].1 {
+            findings[cause].1.severity = findings[cause].1.severity.max(severity);
+        }
+    }
+    sort_and_link(findings);
+}
+
 /// Predicts the faults of a deployment, and applies all rules to it.
 #[must_use]
 pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacity) -> Report {
@@ -85,7 +103,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
     let mut findings: Vec<(&Rule, Finding)> = Rule::all()
         .flat_map(|rule| rule.apply(&case).into_iter().map(move |finding| (rule, finding)))
         .collect();
-    findings.sort_by_key(|(_, finding)| Reverse((finding.severity, finding.guards_data)));
+    rank(&mut findings);
     if deployment.is_running {
         rehearse(&case, findings.iter_mut().map(|(_, finding)| finding));
         findings.iter_mut().for_each(|(_, finding)| name_nodes_without_file(&case, finding));
@@ -95,12 +113,6 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             finding.fix = format!("Resolve {first} first, or this could delete data. {}", finding.fix);
         }
     }
-    // A finding must not hide a more severe one, nor a fix that saves data.
-    let causes = causes(&Vec::from_iter(findings.iter().map(|(_, one)| &one.links)), |cause, result| {
-        let [(_, cause), (_, result)] = [&findings[cause], &findings[result]];
-        cause.severity >= result.severity && !result.guards_data
-    });
-    findings.iter_mut().zip(causes).for_each(|((_, finding), cause)| finding.cause = cause);
     let successor = |node: &crate::deployment::Node| {
         let is_spoilt = |(rule, finding): &&(&Rule, Finding)| {
             rule.spoils_replica

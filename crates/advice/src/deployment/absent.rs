@@ -49,10 +49,20 @@ impl Deployment {
             && !self.runs_unreached(member)
     }
 
+    /// Iterates over the members that are gone.
+    pub(crate) fn absent(&self) -> impl Iterator<Item = &Member> {
+        self.members().filter(|member| self.is_gone(member))
+    }
+
+    /// Returns whether the primary is one of them.
+    pub(crate) fn has_lost_primary(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_primary && self.is_gone(&node.member))
+    }
+
     /// Iterates over the members that are gone, except for the primary, which cannot be removed.
     pub(crate) fn gone(&self) -> impl Iterator<Item = &Member> {
         let is_primary = |member: &Member| self.node(&member.name).is_some_and(|node| node.is_primary);
-        self.members().filter(move |member| self.is_gone(member) && !is_primary(member))
+        self.absent().filter(move |member| !is_primary(member))
     }
 
     /// Returns the advice for the absent member with this name. If others are gone too, one command removes all of them, and

@@ -158,6 +158,7 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus, links: &mut 
         "Set TANIST_SENTINEL_PASSWORD to the password of the sentinels; for a named user, add --sentinel-user"
             .to_owned()
     } else if status.nodes.first().is_some_and(|primary| !primary.is_up) {
+        links.explains.extend(deployment.absent().map(Lack::from));
         // No member can be removed while the primary is down.
         format!(
             "Start {}. If a majority of the sentinels runs, `--wait` waits for their failover",

@@ -13,7 +13,7 @@ use serde::Serialize;
 use tanist_observation::Cause;
 
 use crate::case::Case;
-use crate::rules::{Effect, Finding, Links, Rule, causes};
+use crate::rules::{Effect, Finding, Lack, Links, Rule, causes};
 use crate::{Capacity, Deployment, Requirements, Survey};
 pub use agreement::group_status;
 
@@ -36,7 +36,7 @@ pub struct Disagreement {
 /// The result of the judgement.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Health {
-    /// What keeps the deployment from being healthy, the most urgent first. A disagreement precedes all others.
+    /// What keeps the deployment from being healthy, the most urgent first. A disagreement is in the first text.
     pub missing: Vec<String>,
     /// What may be intended, but could surprise after a failover.
     pub warnings: Vec<String>,
@@ -98,7 +98,10 @@ impl Health {
         let has_outage = findings.iter().any(|(effect, _)| *effect == Effect::Outage);
         let mut health = Health { has_outage, ..Health::default() };
         let mut lines = Vec::from_iter(disagreement.map(|first| match is_stuck {
-            true => Line { fact: first.text, fix: None, links: Links::default() },
+            true => {
+                let links = Links { follows_from: vec![Lack::Presence], explains: Vec::new() };
+                Line { fact: first.text, fix: None, links }
+            }
             false => Line { fact: first.text, fix: first.remedy, links: first.links },
         }));
         let is_sentinel = |name: &String| deployment.sentinels.iter().any(|one| one.member.name == *name);

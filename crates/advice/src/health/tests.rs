@@ -359,6 +359,55 @@ fn causes_in(group: &Deployment) -> Vec<&'static str> {
 }
 
 #[test]
+fn two_lost_hosts_are_one_finding_with_a_fix_that_works() {
+    for (lost, has_quorum_commit, fix) in [
+        ([1, 2], false, "`tanist leave 10.0.0.2 10.0.0.3 "),
+        ([0, 1], false, "start the other members"),
+        ([1, 2], true, "ACCEPT-LOSS"),
+        ([0, 1], true, "ACCEPT-LOSS"),
+    ] {
+        let (mut all, left) = (group(&[1, 2, 3]), 3 - lost[0] - lost[1]);
+        status(&mut all, left);
+        if has_quorum_commit {
+            set(&mut all, left, "quorum-commit", "yes");
+            let own = status(&mut all, left);
+            (own.quorum_commit, own.members) =
+                (true, Some(['a', 'b', 'c'].map(|name| id(name).parse().ok().unwrap()).to_vec()));
+        }
+        let is_refusing = has_quorum_commit && left == 0;
+        if is_refusing {
+            members(&mut all, "+--");
+            info(&mut all, 0).lacks_majority = true;
+        } else if left > 0 {
+            (all.nodes[left].sync_problem, info(&mut all, left).link) =
+                (Some(SyncProblem::Disconnected), Some(LinkState::Down));
+        }
+        for index in lost {
+            stop(&mut all, index);
+            // The hosts fail in different ways.
+            let failure = Some(Absence::new(Cause::Refused, format!("error {index}")));
+            all.nodes[index].member.failure.clone_from(&failure);
+            (all.sentinels[index].state, all.sentinels[index].member.failure) = (None, failure);
+        }
+        for listed in &mut view(&mut all, left).listed {
+            listed.is_unusable = is_refusing || !listed.name.starts_with(&format!("10.0.0.{}:", left + 1));
+        }
+        let report = report(&all);
+        let shown = report.findings.iter().filter(|one| one.cause.is_none() && one.severity > Severity::Note);
+        let shown = Vec::from_iter(shown);
+        assert!(
+            matches!(shown[..], [one] if one.severity == Severity::Critical && one.fix.contains(fix)),
+            "{lost:?}: {shown:#?}"
+        );
+        let lines = Health::of(&all, Disagreement::of(&all)).missing;
+        assert!(
+            matches!(&lines[..], [line] if line.contains("1 of 3 sentinels") && line.contains("ACCEPT-LOSS") == has_quorum_commit),
+            "{lost:?}: {lines:#?}"
+        );
+    }
+}
+
+#[test]
 fn full_disk_is_one_finding_at_its_node() {
     for index in [0, 2] {
         let mut all = group(&[1, 2, 3]);

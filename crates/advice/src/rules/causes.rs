@@ -4,13 +4,15 @@
 //! rule that sees only the result marks its own with [`Finding::follows_from`]. Without its cause, a result stands by itself.
 
 use super::Finding;
-use crate::deployment::Member;
+use crate::deployment::{Deployment, Member};
 
 /// Something that a deployment lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Lack {
     /// The member with this name does not do its part.
     Member(String),
+    /// Some members of a group are gone.
+    Presence,
     /// It has too few hosts.
     Hosts,
 }
@@ -46,6 +48,11 @@ impl Finding {
     /// Marks it as one of several signs of a lack. The first of them stands for all.
     pub(super) fn shows(&mut self, lack: Lack) -> &mut Finding {
         self.explains([lack.clone()]).follows_from([lack])
+    }
+
+    /// Marks it as a sign that members of a group are gone. Its fix must cover all of them.
+    pub(super) fn shows_absence(&mut self, group: &Deployment) -> &mut Finding {
+        self.shows(Lack::Presence).explains(group.absent())
     }
 }
 

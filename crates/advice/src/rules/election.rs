@@ -8,7 +8,13 @@ use crate::case::Case;
 use crate::choice::Group;
 use crate::deployment::is_loopback;
 
-/// Returns why a group waits for an operator, and what ends that wait.
+/// Returns why the sentinels would elect no node because of their own records, and what ends that.
+pub(super) fn mismatch(case: &Case<'_>) -> Option<(String, String)> {
+    let name = quoted(&case.deployment.name);
+    case.monitored().and_then(|_| missing_id(case, &name)).or_else(|| split_address(case, &name))
+}
+
+/// Returns why no node that replies may be elected, and what ends the wait for an operator.
 pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
     let (nodes, name) = (case.monitored()?, quoted(&case.deployment.name));
     let group = Group { case, nodes, primary: nodes[0] };
@@ -16,9 +22,7 @@ pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
     let partners = case.running_sentinels().find_map(|(_, state)| state.group.missing_partners.as_ref());
     let partners = partners.filter(|_| !group.works());
     let obstacle = group.deadlock().or(partners.map(|_| Obstacle::MissingPartners));
-    let Some((obstacle, mut fix)) = obstacle.and_then(|why| Some((why, why.remedy_for(Some(&name))?))) else {
-        return missing_id(case, &name).or_else(|| split_address(case, &name));
-    };
+    let (obstacle, mut fix) = obstacle.and_then(|why| Some((why, why.remedy_for(Some(&name))?)))?;
     let mut evidence = format!("no node may be elected: {obstacle}");
     if let Some(partners) = partners.filter(|_| obstacle == Obstacle::MissingPartners) {
         let missing = partners.split(',').filter_map(Partner::parse);
@@ -48,6 +52,9 @@ pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
             .clone_into(&mut fix);
     } else if case.deployment.may_be_cut_off() {
         fix += " But first run this command on the hosts that do not reply: they may have elected another primary.";
+    }
+    if case.deployment.sentinels.iter().any(|sentinel| case.deployment.is_gone(&sentinel.member)) {
+        fix += " Also start the missing sentinels if you can.";
     }
     let unused = case.running().filter(|(_, state)| state.info.has_unused_aof);
     let unused = Vec::from_iter(unused.map(|(node, _)| node.member.name.as_str())).join(", ");

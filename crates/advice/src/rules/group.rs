@@ -7,13 +7,15 @@ use super::Severity::{Critical, Note, Warning};
 use super::addresses::is_hidden;
 use super::{Effect, Fix, Found, Lack, Rule, Source, election, quoted};
 use crate::case::Case;
-use crate::deployment::{Member, Node, NodeState, SyncProblem, WriteRefusal};
+use crate::deployment::{Node, NodeState, SyncProblem, WriteRefusal};
 use crate::units::{Bytes, counted};
+
+const START_OR_REMOVE: &str = "Start the node or restore its link, or remove it if it is gone for good. If it was the primary, back up its files first.";
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new("node-down", node_down, [
         "The group has used up some of its redundancy.",
-        "Start the node or restore its link, or remove it if it is gone for good. If it was the primary, back up its files first.",
+        START_OR_REMOVE,
         "operate/troubleshooting.md#other-faults",
     ]).seen_in(Source::Members).spoiling_replicas(),
     Rule::new("not-one-primary", not_one_primary, [
@@ -63,12 +65,17 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 || node.sync_problem == Some(SyncProblem::Fuller)
                 || is_down_beside_empty_primary(case, node);
             let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
-            let finding = found.at(node, severity, evidence, return_of(case, node));
+            let is_gone = case.deployment.is_gone(&node.member);
+            let is_absence = is_gone && !case.deployment.is_cluster;
+            let fix = if is_absence { return_of_all(case, node) } else { return_of(case, node) };
+            let finding = found.at(node, severity, evidence, fix);
             finding.guards_data = may_be_only_copy;
-            if case.deployment.is_gone(&node.member) && !node.is_primary {
-                let is_beside = |other: &&Member| case.has_distinct_hosts && other.host == node.member.host;
-                let sentinels = case.deployment.sentinels.iter().map(|sentinel| &sentinel.member);
-                finding.explains([node]).explains(sentinels.filter(is_beside).filter(|one| !one.is_up()));
+            if is_absence {
+                let has_lost_link = |other: &&Node| other.sync_problem == Some(SyncProblem::Disconnected);
+                let replicas = case.deployment.nodes.iter().filter(has_lost_link);
+                finding.shows_absence(case.deployment).explains(replicas.filter(|_| node.is_primary));
+            } else if is_gone && !node.is_primary {
+                finding.explains([node]);
             } else if matches!(node.sync_problem, Some(SyncProblem::Dropped | SyncProblem::Disconnected)) {
                 finding.follows_from([node]);
             }
@@ -90,8 +97,23 @@ fn is_down_beside_empty_primary(case: &Case<'_>, node: &Node) -> bool {
     !node.member.is_up() && case.running().any(is_empty)
 }
 
+/// Returns what to do about a node of a group that is gone, and about all other members that are.
+fn return_of_all(case: &Case<'_>, node: &Node) -> String {
+    let group = case.deployment;
+    let is_removable = !group.has_lost_primary() && !is_down_beside_empty_primary(case, node);
+    match election::deadlock(case) {
+        Some((_, fix)) if node.is_primary => format!("Back up its files before you start it. {fix}"),
+        Some((_, fix)) => fix,
+        None if is_removable && case.can_leave() => {
+            group.unless_cut_off(group.start_or_remove(&node.member.name)) + "."
+        }
+        None if group.absent().count() == 1 => return_of(case, node),
+        None => return_of(case, node) + " Then start the other members that do not reply.",
+    }
+}
+
 /// Returns how to bring back a node that is down. Without quorum commit, its data or that of its replicas may be lost.
-fn return_of(case: &Case<'_>, node: &Node) -> Fix {
+fn return_of(case: &Case<'_>, node: &Node) -> String {
     let replicas =
         || case.deployment.nodes.iter().filter(|other| other.shard == node.shard && !other.is_primary);
     let has_heard_it = |replica: &Node| {
@@ -100,45 +122,36 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         };
         replica.is_in_sync() && replica.state.as_ref().is_none_or(is_recent)
     };
-    if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
-        Fix::text(
-            "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node.",
-        )
+    let text = if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
+        "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node."
     } else if node.sync_problem == Some(SyncProblem::Altered) {
-        Fix::text(
-            "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew.",
-        )
+        "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew."
     } else if node.sync_problem == Some(SyncProblem::Fuller) {
-        Fix::text(
-            "Back it up now, because its next full resync deletes those keys. Then find out whether the primary has lost them.",
-        )
+        "Back it up now, because its next full resync deletes those keys. Then find out whether the primary has lost them."
     } else if node.sync_problem == Some(SyncProblem::Foreign) {
-        Fix::text(
-            "Find out why it has other data, and back that up: it deletes it when it reaches the primary. If the group needs none of it, restore its link, or send it `REPLICAOF` with the address of the primary.",
-        )
+        "Find out why it has other data, and back that up: it deletes it when it reaches the primary. If the group needs none of it, restore its link, or send it `REPLICAOF` with the address of the primary."
     } else if is_down_beside_empty_primary(case, node) {
-        Fix::text(
-            "Its primary has no keys. Back up its files before you start it, because it then copies that primary.",
-        )
-    } else if !node.is_primary && case.deployment.is_gone(&node.member) && case.can_leave() {
-        Fix::removal(case, case.deployment.start_or_remove(&node.member.name))
+        "Its primary has no keys. Back up its files before you start it, because it then copies that primary."
     } else if !node.is_primary {
-        Fix::removal(case, "Start the node or restore its link, or remove it if it is gone for good")
+        let removal = "Start the node or restore its link, or remove it if it is gone for good";
+        return case.deployment.unless_cut_off(removal.to_owned()) + ".";
     } else if replicas().next().is_none() || replicas().any(|replica| replica.config.quorum_commit) {
-        Fix::Remedy
+        START_OR_REMOVE
     } else if replicas().any(has_heard_it) {
-        Fix::text(
-            "Do not replace it, because its replicas still reach it. Remove the cause that the evidence names.",
-        )
+        "Do not replace it, because its replicas still reach it. Remove the cause that the evidence names."
     } else {
-        Fix::text(
-            "Make sure that it is down, and back up its files and those of its replicas: the others copy whichever node becomes the primary. Start it first only if its files have all that the replicas have. Otherwise start the replica with the most data, and promote that.",
-        )
-    }
+        "Make sure that it is down, and back up its files and those of its replicas: the others copy whichever node becomes the primary. Start it first only if its files have all that the replicas have. Otherwise start the replica with the most data, and promote that."
+    };
+    text.to_owned()
 }
 
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
     if let Some((evidence, fix)) = election::deadlock(case) {
+        let finding = found.add(Critical, evidence, fix).causes(Effect::Deadlock);
+        if case.deployment.nodes.iter().any(|node| case.deployment.is_gone(&node.member)) {
+            finding.shows_absence(case.deployment);
+        }
+    } else if let Some((evidence, fix)) = election::mismatch(case) {
         found.add(Critical, evidence, fix).causes(Effect::Deadlock);
     }
     for (node, _) in case.running().filter(|(node, state)| node.is_primary && state.info.is_replica) {
@@ -180,7 +193,7 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
 }
 
 /// Returns the members of quorum commit that a primary does not count.
-fn lost_members(case: &Case<'_>, primary: &Info) -> Vec<Lack> {
+pub(super) fn lost_members(case: &Case<'_>, primary: &Info) -> Vec<Lack> {
     let lack = |member: &QuorumMember| {
         node_of(case, member).map_or_else(|| Lack::Member(member.id.clone()), Lack::from)
     };

@@ -181,7 +181,14 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
                 "If their log reports a wrong password, send them `{command}`. Otherwise the network between them has \
                  failed, the member is paused or has no role, or it needs another `{directive}`."
             ));
-            found.at(member, Critical, evidence, fix).causes(Effect::Risk);
+            // A primary without its majority replies to the sentinels with an error.
+            let info = case.deployment.node(&member.name).and_then(|node| node.info());
+            let lost =
+                info.filter(|info| info.lacks_majority).map(|info| super::group::lost_members(case, info));
+            found
+                .at(member, Critical, evidence, fix)
+                .causes(Effect::Risk)
+                .follows_from(lost.unwrap_or_default());
         }
     }
 }
