@@ -56,10 +56,12 @@ impl Design {
         ];
         for kind in [Kind::Node, Kind::Sentinel] {
             for (index, at) in topology.members(kind).iter().enumerate() {
-                files.push((
-                    path(kind, at),
-                    self.header() + &configuration(&topology, kind, index, password).file(),
-                ));
+                let mut config = configuration(&topology, kind, index, password);
+                if kind == Kind::Node && self.choices.persistence == Persistence::None {
+                    // Such a node sets no data aside, so it must neither load nor replace the snapshot of an earlier server.
+                    config.set("dbfilename", "manual-save.rdb");
+                }
+                files.push((path(kind, at), self.header() + &config.file()));
             }
         }
         for host in &self.hosts {
@@ -93,7 +95,7 @@ impl Design {
             "# With your own choices, it misses these requirements.\n"
         };
         format!(
-            "# Written by: tanist design{}\n# Only for a new deployment. In place of the file of another one, it can delete the data.\n{miss}",
+            "# Written by: tanist design{}\n# Only for a new deployment. It does not take over the data of another one.\n{miss}",
             given.map(option).collect::<String>() + &self.pins.options()
         )
     }
@@ -207,9 +209,9 @@ impl Design {
         format!(
             "# How to run this design\n\n\
              It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
-             **These files are only for a new deployment, in directories without data.** Never copy them over an existing one: \
-             its nodes can replace their data with that of an empty node, or stop loading their files. Change its hosts and \
-             directives while it runs, as `operate/maintenance.md` in the manual describes.\n\n\
+             **These files are only for a new deployment, in directories without data.** They do not convert an existing one: \
+             its nodes can start empty, with their former data set aside or in files that they no longer load. Change its hosts \
+             and directives while it runs, as `operate/maintenance.md` in the manual describes.\n\n\
              ## On hosts with the package\n\n{package}\n\
              ## On this machine, or in containers\n\n\
              Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`. Run the \

@@ -7,6 +7,7 @@ mod check;
 mod container;
 #[path = "../containers/mod.rs"]
 mod containers;
+mod design;
 mod directives;
 mod drain;
 mod full_disk;
