@@ -18,6 +18,8 @@ use crate::deployment::{Deployment, Node, SyncProblem};
 pub(crate) enum Fate {
     Running,
     Restarted,
+    /// It has restarted without its data files.
+    Emptied,
     Missing,
 }
 
@@ -106,7 +108,8 @@ impl<'a> Group<'_, 'a> {
             };
             status.log_end = end.map_or(status.log_end, |end| LogEnd { epoch, pos: LogPos(end) });
             // B3: only a member that syncs each write keeps its vote. X2: any other one may have had its whole epoch.
-            if *fate == Fate::Restarted && !(status.members.is_some() && node.syncs_each_write()) {
+            let keeps_vote = status.members.is_some() && node.syncs_each_write();
+            if *fate == Fate::Emptied || *fate == Fate::Restarted && !keeps_vote {
                 (status.voting, status.ex_primary) = (false, None);
                 status.floor = Some(LogEnd { epoch: status.accepted, pos: LogPos(u64::MAX) });
             }

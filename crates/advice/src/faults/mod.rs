@@ -3,6 +3,7 @@
 //! `docs/operate/guarantees.md` is the source of the losses, and `docs/internals/measured-losses.md` that of the times.
 
 mod election;
+mod failure;
 mod files;
 mod scene;
 mod start;
@@ -16,6 +17,7 @@ use crate::case::Case;
 use crate::deployment::{Member, Node, host_name};
 use crate::outcome::{Downtime, Fault, Loss};
 use election::Voters;
+pub use failure::PrimaryFailure;
 pub(crate) use files::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use scene::Scene;
 pub(crate) use start::conflict_with_files;

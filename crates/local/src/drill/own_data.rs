@@ -3,7 +3,6 @@
 use anyhow::{Context, Result, bail};
 use tanist_observation::Info;
 
-use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
 use crate::group::{Layout, Member, config};
 
@@ -63,31 +62,6 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 pub(super) fn would_empty_replicas(layout: &Layout, fault: Fault) -> bool {
     let others = || layout.nodes().filter_map(|node| Node::read(layout, node).ok()).collect::<Vec<_>>();
     matches!(fault, Fault::Crash | Fault::Reboot) && danger(&others(), fault, true).is_some()
-}
-
-/// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
-pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
-    let needs_majority = |node: &Member| {
-        let status = layout.login(node).and_then(|mut client| client.status());
-        status
-            .ok()
-            .flatten()
-            .is_some_and(|s| (s.quorum_commit || s.majority == Some(true)) && s.witnesses.is_empty())
-    };
-    let loses_vote = || match fault {
-        Fault::Reboot => true,
-        Fault::Crash => !Settings::read(layout, &ExtraDirectives::default()).syncs_always(),
-        _ => false,
-    };
-    if layout.nodes().count() < 3 && loses_vote() && layout.nodes().any(needs_majority) {
-        bail!(
-            "{} would leave the group in {} without a primary: with quorum commit or pick-policy majority, one of two nodes \
-             cannot elect one without witnesses. Nothing was changed. Use a group with three nodes, or omit --dir to drill a temporary group",
-            fault.name(),
-            layout.dir.display()
-        );
-    }
-    Ok(())
 }
 
 /// Returns why the data would be lost, and how to prevent that. `is_timed`: the primary may return before it is replaced.

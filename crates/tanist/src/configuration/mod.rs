@@ -11,7 +11,7 @@ use tanist_local::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_sentinel_core::{BadConfig, Config};
 use tanist_text::lossless;
-use tanist_topology::{Kind, Topology};
+use tanist_topology::{Directives, Kind, Topology};
 
 /// Completes the directives that decide when a primary counts as down. Only Tanist has heartbeats, so the last argument says
 /// whether it runs the nodes, and the sentinels.
@@ -50,7 +50,43 @@ pub(crate) fn check(spec: &GroupSpec) -> Result<(Layout, Vec<String>)> {
         require_usable(&layout, member, config::first(&layout, member, directives).as_bytes())
             .context("with these directives")?;
     }
+    require_group(&layout, directives)?;
     Ok((layout, warnings))
+}
+
+/// Rejects settings with which the members would never agree on a primary.
+fn require_group(layout: &Layout, directives: &Directives) -> Result<()> {
+    // Other programs may have other directives.
+    let read = |node| read_node(layout, node, config::first(layout, node, directives).as_bytes()).ok();
+    let configs = Vec::from_iter(layout.nodes().filter_map(read).map(|loaded| loaded.config));
+    let Some((primary, others)) = configs.split_first() else { return Ok(()) };
+    let renames_config = primary.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config"));
+    if primary.quorum_commit && renames_config && !layout.is_cluster() {
+        bail!(
+            "quorum commit is started with CONFIG. Leave out its rename-command, and deny it with ACL rules instead"
+        );
+    }
+    let is_shared = |own: u16, first: u16| own != 0 && own == first;
+    let has_one_address = layout.nodes().all(|node| layout.nodes().all(|other| other.ip == node.ip));
+    for other in others {
+        let shares_port = is_shared(other.metrics_port, primary.metrics_port)
+            || !layout.tls && is_shared(other.tls_port, primary.tls_port);
+        if shares_port && has_one_address {
+            bail!("all nodes would listen on the same port. Leave out metrics-port and tls-port");
+        }
+        // Further passwords of the user default are in its rules.
+        let has_one_password =
+            !primary.requirepass.is_empty() && primary.lists.users.is_empty() && primary.aclfile.is_empty();
+        if has_one_password && other.masteruser.is_empty() && other.masterauth != primary.requirepass {
+            bail!(
+                "the primary would reject the masterauth of its replicas. Leave it out: it is set to requirepass"
+            );
+        }
+        if !other.replica_announced && !layout.is_cluster() {
+            bail!("with 'replica-announced no', the sentinels never list all nodes. Leave it out");
+        }
+    }
+    Ok(())
 }
 
 /// Reads a sentinel's configuration as the sentinel does.

@@ -2,6 +2,7 @@
 
 mod check;
 pub(crate) mod options;
+mod recovery;
 
 use std::io::IsTerminal;
 use std::path::Path;
@@ -192,8 +193,8 @@ impl Drill {
         }
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
         group.wait_agreement(self.patience, check_stopped)?;
-        own_data::require_majority(&group.layout, self.fault)?;
         let mut options = self.options(stop);
+        recovery::require_of_running(&group.layout, &options)?;
         if !self.accept_loss {
             own_data::require_safe(&group.layout, &options)?;
             let nodes = group.layout.nodes().map(|node| Ok(group.layout.login(node)?.describe()?));

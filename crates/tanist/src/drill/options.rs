@@ -8,7 +8,6 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_admin::duration::{self, whole_millis};
-use tanist_config::ServerConfig;
 use tanist_local::drill::full_disk::require_stored;
 use tanist_local::drill::report::Run;
 use tanist_local::drill::settings::ExtraDirectives;
@@ -21,6 +20,7 @@ use tanist_local::process::{Program, lock_starts};
 use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::{Directives, Network, Topology, recommended};
 
+use super::recovery;
 use crate::configuration;
 
 /// The values that the directives accept.
@@ -147,7 +147,11 @@ impl GroupOptions {
         if self.shards == Some(1) && nodes == 2 {
             bail!("two nodes are no majority without one of them. Use --shards 2, or --nodes 3");
         }
-        require_group(&loaded.config, nodes, self.tls)?;
+        if loaded.config.quorum_commit_forming && !loaded.config.quorum_commit {
+            bail!(
+                "with 'quorum-commit-forming yes', the primary refuses every write. Leave it out, or add --quorum-commit"
+            );
+        }
         if faults.contains(&Fault::FullDisk) {
             let config = &loaded.config;
             require_stored(config.appendonly, !config.save.is_empty() && config.stop_writes_on_bgsave_error)?;
@@ -167,8 +171,16 @@ impl GroupOptions {
     ) -> Result<(Run, String)> {
         let spec = self.for_faults(&[options.fault]).spec(self.network(options.fault))?;
         let spec = configuration::checked(spec)?;
+        let is_own = self.server_bin.is_none() && self.sentinel_bin.is_none();
+        if is_own {
+            recovery::require_of_planned(&spec.topology, options)?;
+        }
         *temporary_dir.lock().unwrap_or_else(PoisonError::into_inner) = Some(spec.dir.clone());
         let mut throwaway = Throwaway::start(&spec, self.keep)?;
+        if !is_own {
+            // Only the running members show which programs these are.
+            recovery::require_of_running(&throwaway.group.layout, options)?;
+        }
         let result = run(&mut throwaway.group, options, phase);
         throwaway.keep |= result.is_err();
         Ok((result?, version(&throwaway.group.layout)))
@@ -243,23 +255,4 @@ impl GroupOptions {
             ..temporary::spec("drill", topology)
         })
     }
-}
-
-/// Rejects settings with which several nodes on one machine cannot form a group.
-fn require_group(config: &ServerConfig, nodes: u16, has_tls: bool) -> Result<()> {
-    if nodes == 1 {
-        return Ok(());
-    }
-    if config.metrics_port != 0 || config.tls_port != 0 && !has_tls {
-        bail!("all nodes would listen on the same port. Leave out metrics-port and tls-port");
-    }
-    if !config.requirepass.is_empty()
-        && config.masteruser.is_empty()
-        && config.masterauth != config.requirepass
-    {
-        bail!(
-            "the primary would reject the masterauth of its replicas. Leave it out: it is set to requirepass"
-        );
-    }
-    Ok(())
 }

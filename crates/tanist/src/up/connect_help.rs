@@ -2,9 +2,13 @@
 
 use std::net::SocketAddr;
 
+use tanist_admin::observe::Depth;
 use tanist_admin::suggest::{command, for_shell};
+use tanist_advice::health::Health;
 use tanist_local::group::Layout;
 use tanist_topology::Kind;
+
+use crate::directories;
 
 /// Returns commands and code to connect to the group, ready to be copied.
 pub(super) fn text(layout: &Layout, primary: SocketAddr, has_quorum_commit: bool, detached: bool) -> String {
@@ -73,8 +77,11 @@ fn python_arguments(layout: &Layout, kind: Kind) -> String {
     }
 }
 
-/// Returns a warning if the group cannot survive the loss of a member.
+/// Returns a warning if the group refuses writes, or cannot survive the loss of a member.
 pub(super) fn warning(layout: &Layout) -> Option<String> {
+    if let Some(why) = outage(layout) {
+        return Some(format!("warning: {why}"));
+    }
     if layout.is_cluster() {
         let is_weak = layout.nodes().count() < (2 * layout.shards).max(3);
         return is_weak
@@ -90,4 +97,10 @@ pub(super) fn warning(layout: &Layout) -> Option<String> {
     (sentinels < 3).then(|| {
         format!("warning: a failover needs a majority of the sentinels; with {sentinels}, none may be down. Use --sentinels 3 in a new group")
     })
+}
+
+/// Returns why a primary refuses writes, and the remedy.
+fn outage(layout: &Layout) -> Option<String> {
+    let health = Health::of(&directories::target(layout).observe(Depth::Health).ok()?, None);
+    health.missing.into_iter().next().filter(|_| health.has_outage)
 }

@@ -982,3 +982,49 @@ fn topology_with_a_relative_include_is_not_verified() {
     std::fs::write(&file, "node a\nnode-directive include conf.d/*.conf\n").unwrap();
     fails(tanist(&["design", "--verify", file.to_str().unwrap()]), "Use an absolute path");
 }
+
+#[test]
+fn fault_from_which_the_group_cannot_recover_is_refused_before_it_happens() {
+    let pair = ["--quorum-commit", "--nodes", "2", "--sentinels", "1"];
+    let refusal = "would leave this group without a working primary";
+    let drill = |fault: &str, options: &[&str]| {
+        command()
+            .arg("drill")
+            .args(fault.split(' '))
+            .args(["--patience", "6", "--rate", "50"])
+            .args(options)
+            .output()
+            .unwrap()
+    };
+    let running = GroupDir::started("drill-pair", &pair);
+    for fault in ["crash", "crash --down-for 0", "hang", "reboot", "full-disk"] {
+        fails(drill(fault, &pair), "three sentinels as witnesses");
+    }
+    fails(drill("hang", &["--dir", running.arg()]), refusal);
+    assert_eq!(call(running.port, "SET k v"), "OK");
+    fails(
+        drill("crash", &["--nodes", "2", "--sentinel-directive", "sentinel pick-policy %name% majority"]),
+        refusal,
+    );
+    fails(drill("crash", &["--shards", "2", "--directive", "cluster-replica-no-failover yes"]), refusal);
+    fails(drill("full-disk", &["--directive", "replica-priority 0"]), refusal);
+    fails(drill("crash", &["--directive", "quorum-commit-forming yes"]), "refuses every write");
+    fails(tanist(&[&["durability", "--fault", "crash"], &pair[..]].concat()), "no result: crash would leave");
+}
+
+#[test]
+fn up_refuses_a_group_that_cannot_form_and_warns_of_one_that_refuses_writes() {
+    for (options, expected) in [
+        (&["--directive", "requirepass a", "--directive", "masterauth b"][..], "reject the masterauth"),
+        (&["--directive", "replica-announced no"], "never list all nodes"),
+        (&["--quorum-commit", "--directive", "rename-command CONFIG x"], "started with CONFIG"),
+    ] {
+        let dir = GroupDir::new("up-refused");
+        fails(dir.up(options), expected);
+        assert!(!dir.path.exists());
+    }
+    for (directive, expected) in [("min-replicas-to-write 1", "NOREPLICAS"), ("maxmemory 1", "OOM")] {
+        let options = [&SINGLE[..], &["--directive", directive]].concat();
+        succeeds(GroupDir::new("up-warned").up(&options), &format!("does not accept writes ({expected}"));
+    }
+}
