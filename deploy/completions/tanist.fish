@@ -359,9 +359,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand design" -l measure -d 'Mea
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l prove -d 'Start the deployment on this machine with at most three shards, cause each fault, and measure what it does'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l json -d 'Print the result as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fail-on -d 'The lowest severity that makes the exit status 1' -r -f -a "note\t''
-warning\t''
-critical\t''"
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fail-on -d 'The lowest severity that makes the exit status 1' -r -f -a "note\t'Any finding, also a choice that may be intended'
+warning\t'A likely mistake, or worse'
+critical\t'A missed requirement, or a loss of data or service in the next fault'"
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r

@@ -470,7 +470,9 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (doctor)
 _arguments "${_arguments_options[@]}" : \
-'--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:(note warning critical)' \
+'--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:((note\:"Any finding, also a choice that may be intended"
+warning\:"A likely mistake, or worse"
+critical\:"A missed requirement, or a loss of data or service in the next fault"))' \
 '-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
 '--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
 '--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \

@@ -48,8 +48,11 @@ pub(crate) struct Doctor {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Threshold {
+    /// Any finding, also a choice that may be intended
     Note,
+    /// A likely mistake, or worse
     Warning,
+    /// A missed requirement, or a loss of data or service in the next fault
     Critical,
 }
 

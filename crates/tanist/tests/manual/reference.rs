@@ -62,7 +62,8 @@ fn row(argument: &Arg) -> String {
     let mut meaning = prose(argument.get_long_help().or(argument.get_help()), " ");
     if argument.get_action().takes_values() {
         for value in argument.get_possible_values() {
-            let _ = write!(meaning, "<br>`{}`: {}", value.get_name(), prose(value.get_help(), " "));
+            let help = value.get_help().map(|help| format!(": {}", prose(Some(help), " ")));
+            let _ = write!(meaning, "<br>`{}`{}", value.get_name(), help.as_deref().unwrap_or("."));
         }
         for default in argument.get_default_values() {
             let _ = write!(meaning, " Default: `{}`.", default.display());
