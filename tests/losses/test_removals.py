@@ -234,3 +234,17 @@ def test_witnesses_stay_while_a_node_is_away(site):
     b.start()
     prevented([a, b], sentinels[:2], early, later, third)
     sentinels[0].insist("SENTINEL", "REMOVE", "mymaster")
+
+
+def test_witnesses_stay_if_only_a_node_without_its_files_replies(site):
+    (a, b), sentinels, _ = site.group(size=2, quorum_commit=True)
+    wait("the witnesses", lambda: all(node.field("tanist_quorum_witnesses") == "3" for node in (a, b)))
+    crash(b)
+    write(a, "later")
+    crash(a, *sentinels)
+    b.wipe(f"replicaof {a.host} {PORT}")
+    b.start()
+    for sentinel in sentinels:
+        sentinel.start()
+        wait("its report", lambda s=sentinel: b"disconnected" not in repr(s.call("SENTINEL", "REPLICAS", "mymaster")).encode())
+        assert "`SENTINEL REMOVE mymaster FORCE`" in sentinel.call("SENTINEL", "REMOVE", "mymaster")

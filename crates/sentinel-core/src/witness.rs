@@ -10,7 +10,7 @@ use crate::commands::{Call, Done, Outcome};
 use crate::group::{Group, NodeIx};
 use crate::links::Awaiting;
 use crate::{PersistId, Sentinel, timing};
-use tanist_protocol::{Promise, Refusal, Request, WitnessCall, WitnessFence, WitnessRecord};
+use tanist_protocol::{NodeRole, Promise, Refusal, Request, WitnessCall, WitnessFence, WitnessRecord};
 use tanist_resp::{Reply, Value};
 use tanist_types::{LogEnd, NodeId, WitnessId};
 
@@ -84,12 +84,14 @@ impl Sentinel {
         }
     }
 
-    /// Returns whether the group may rely on the record of this sentinel for its majority: it is listed as a witness, and a
-    /// member is down or not in sync.
+    /// Returns whether the group may rely on the record of this sentinel for its majority: the primary is unknown, or lists it
+    /// as a witness while a member is down or not in sync.
     pub(crate) fn is_needed_as_witness(&self, g: &Group) -> bool {
         let Some(witness) = self.witnesses.get(&g.name) else { return false };
-        let of_any_node = || g.nodes.values().find_map(|n| n.last_status());
-        let Some(status) = g.primary().last_status().or_else(of_any_node) else { return true };
+        // A node that has restarted without its files lists neither members nor witnesses.
+        let Some(status) = g.primary().last_status().filter(|status| status.role == NodeRole::Primary) else {
+            return true;
+        };
         let replies = |id: &NodeId| {
             g.nodes
                 .values()
