@@ -10,9 +10,6 @@ use crate::shard::Lead;
 use tanist_sentinel_core::Urgency;
 use tanist_types::{ConfigEpoch, HashSlot, Id, Mono, NodeId, Now};
 
-/// A primary that owes a reply for this long may be forgotten.
-const REPLY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
-
 /// Why a change is refused. Tools compare some of these texts with those of Redis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
@@ -164,7 +161,7 @@ impl Cluster {
         match self.map.record(node) {
             Some(_) if node == self.map.own.id => return Err(Refusal::OwnId),
             Some(_) if node == self.map.own.lead.node => return Err(Refusal::OwnPrimary),
-            Some(_) if self.serves_slots(node, now) => return Err(Refusal::RunningPrimary(node)),
+            Some(_) if self.serves_slots(node) => return Err(Refusal::RunningPrimary(node)),
             Some(_) => self.set_ban(node, ban.toggled(), now),
             // Tools send the command to all nodes, and the first one has passed it on.
             None if ban.is_active() => {}
@@ -177,7 +174,7 @@ impl Cluster {
     /// a ping was sent.
     pub fn probe(&mut self, node: NodeId, now: Now) -> bool {
         let is_doubtful =
-            node != self.map.own.lead.node && node != self.map.own.id && self.serves_slots(node, now);
+            node != self.map.own.lead.node && node != self.map.own.id && self.serves_slots(node);
         if is_doubtful {
             self.ping(node, now);
         }
@@ -186,16 +183,15 @@ impl Cluster {
 
     /// Returns whether the result of a [`Cluster::probe`] at the time `since` is still open.
     #[must_use]
-    pub fn is_probing(&self, node: NodeId, since: Mono, now: Now) -> bool {
-        self.serves_slots(node, now) && self.health.last_reply(node) < Some(since)
+    pub fn is_probing(&self, node: NodeId, since: Mono) -> bool {
+        self.serves_slots(node) && self.health.last_reply(node) < Some(since)
     }
 
-    /// Returns whether another node has slots and replies. One that has just stopped need not be suspected yet.
-    fn serves_slots(&self, node: NodeId, now: Now) -> bool {
+    /// Returns whether another node has slots, and is connected and not suspected. One that is busy still serves them.
+    fn serves_slots(&self, node: NodeId) -> bool {
         !self.map.slots_of(node).is_empty()
             && self.health.condition(node) == Condition::Replying
             && self.is_connected(node)
-            && !self.health.is_late(node, REPLY_TIMEOUT, now.mono)
     }
 
     /// Whether a node has been forgotten, and may still be running.

@@ -305,8 +305,7 @@ impl Node {
     /// Continues each `CLUSTER FORGET` whose node has replied, or has turned out to be gone.
     fn end_probes(&mut self, now: Now, outs: &mut Outputs) {
         let Some(cluster) = &mut self.cluster else { return };
-        let ended =
-            cluster.probes.extract_if(.., |(_, node, since)| !cluster.core.is_probing(*node, *since, now));
+        let ended = cluster.probes.extract_if(.., |(_, node, since)| !cluster.core.is_probing(*node, *since));
         for (session, node, _) in Vec::from_iter(ended) {
             match cluster.core.forget(node, now) {
                 Ok(()) => {
