@@ -91,6 +91,12 @@ impl Claims {
         self.0.iter().map(|(range, _)| *range).collect()
     }
 
+    /// Returns the slots whose generation is higher than in `other`.
+    pub(crate) fn above(&self, other: &Claims) -> SlotSet {
+        let pieces = pieces([self, other].into_iter()).into_iter();
+        pieces.filter(|piece| self.get(piece.first) > other.get(piece.first)).collect()
+    }
+
     /// Returns the claims for which `keep` is true.
     pub(crate) fn filter(&self, keep: impl Fn(HashSlot, Generation) -> bool) -> Claims {
         let single =

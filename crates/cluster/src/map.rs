@@ -4,6 +4,7 @@
 //! shard id, and is served by the primary of that shard. A shard drops its claims that have lost.
 
 use crate::claims::{Claims, Generation, pieces, runs};
+use crate::moves::Kept;
 use crate::record::Record;
 use crate::shard::Shard;
 use std::collections::BTreeMap;
@@ -40,6 +41,8 @@ pub(crate) struct Map {
     pub(crate) current_epoch: ConfigEpoch,
     /// The highest generation so far of each slot, also if its owner is gone.
     pub(crate) generations: Claims,
+    /// HO8: the slots whose keys this shard keeps for their new owners. After a crash, the ledger in the snapshot can lack them.
+    pub(crate) kept: Vec<Kept>,
     shards: BTreeMap<ShardId, Shard>,
     /// The slots that have an owner, ascending.
     owners: Vec<(SlotRange, NodeId)>,
@@ -59,6 +62,7 @@ impl Map {
             others: BTreeMap::new(),
             bans: BTreeMap::new(),
             generations: Claims::default(),
+            kept: Vec::new(),
             owners: Vec::new(),
             sizes: BTreeMap::new(),
             own_slots: SlotSet::new(),

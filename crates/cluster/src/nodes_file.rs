@@ -1,10 +1,11 @@
 //! nodes.conf, in the format of Redis: a line for each node, and one with variables.
 //!
 //! Tanist adds variables, which Redis skips: `generations` of the slots, the revisions and leads of the `shards`, the
-//! `claims` of each shard without a primary, and `forgotten` ids.
+//! `claims` of each shard without a primary, `forgotten` ids, and the slots whose keys are `kept` for another shard.
 
 use crate::claims::{Claims, Generation};
 use crate::map::{Ban, MAX_NODES, Map};
+use crate::moves::Kept;
 use crate::record::{Address, Record};
 use crate::shard::{Lead, Revision};
 use std::collections::BTreeMap;
@@ -54,6 +55,7 @@ struct Variables {
     shards: BTreeMap<ShardId, (Revision, Lead)>,
     claims: BTreeMap<ShardId, Claims>,
     bans: BTreeMap<NodeId, Ban>,
+    kept: Vec<Kept>,
 }
 
 pub(crate) fn encode(map: &Map) -> String {
@@ -87,6 +89,9 @@ pub(crate) fn encode(map: &Map) -> String {
     }
     for (i, (id, ban)) in map.bans.iter().enumerate() {
         let _ = write!(text, "{}{id}:{}", if i == 0 { " forgotten " } else { "," }, ban.0);
+    }
+    for kept in &map.kept {
+        let _ = write!(text, " kept {kept}");
     }
     text + "\n"
 }
@@ -137,6 +142,7 @@ pub(crate) fn parse(file: &[u8]) -> Result<Option<(Map, Author)>, FileError> {
     let mut map = Map::new(lines.swap_remove(own).record);
     map.others = lines.into_iter().map(|line| (line.record.id, line.record)).collect();
     (map.current_epoch, map.generations) = (variables.current_epoch, generations);
+    map.kept = variables.kept;
     for (id, ban) in variables.bans {
         map.merge_ban(id, ban);
     }
@@ -232,6 +238,7 @@ fn parse_variables(words: &[&str]) -> Option<Variables> {
                     variables.bans.insert(id.parse().ok()?, Ban(count.parse().ok()?));
                 }
             }
+            ["kept", kept] => variables.kept.push(Kept::parse(kept)?),
             [_, _] => {}
             _ => return None,
         }

@@ -81,8 +81,10 @@ impl Planner<'_> {
             warnings.extend(require_files(&storing(*to)?, &storing(*from)?).err().map(|why| why.to_string()));
         }
         for (to, bytes) in arriving {
-            let storing = storing(to)?;
-            if bytes >> 20 > 0 && storing.likely_storage(Storage::Nothing) == Storage::Snapshots {
+            let (storing, primary) = (storing(to)?, self.cluster.node(&shards[to].primary().address)?);
+            // The source keeps the keys only until a snapshot of the primary.
+            let storages = [&primary, &storing].map(|node| node.likely_storage(Storage::Nothing));
+            if bytes >> 20 > 0 && storages == [Storage::Nothing, Storage::Snapshots] {
                 warnings.push(format!(
                     "{} has no append-only file, so about {} MB of keys are on no disk until it has saved a snapshot. Take a backup \
                      first, and check that its disk has room",
@@ -90,11 +92,7 @@ impl Planner<'_> {
                     bytes >> 20
                 ));
             }
-            require_room(
-                &self.cluster.node(&shards[to].primary().address)?,
-                bytes,
-                shards[to].nodes.len() > 1,
-            )?;
+            require_room(&primary, bytes, shards[to].nodes.len() > 1)?;
         }
         Ok(warnings)
     }

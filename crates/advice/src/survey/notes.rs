@@ -14,7 +14,16 @@ impl Survey {
     pub fn motion(&self) -> Option<String> {
         let moves = |reading: &Reading| reading.cluster.is_moving();
         let node = self.map.nodes().iter().find(|node| self.reading(node).is_some_and(moves))?;
-        Some(format!("{} is moving slots", node.address))
+        let has_jobs = self.reading(node).is_some_and(|reading| !reading.cluster.exports.is_empty());
+        Some(if node.slots.is_empty() && !has_jobs {
+            format!(
+                "{} is moving slots, or keeps their keys until the new owner has saved a snapshot. If that lasts, `tanist status` \
+                 shows whether a disk has failed",
+                node.address
+            )
+        } else {
+            format!("{} is moving slots", node.address)
+        })
     }
 
     /// Returns a sentence about each node that imports or exports a slot with `CLUSTER SETSLOT`.

@@ -422,6 +422,7 @@ impl Cluster {
     /// Handles that this node has another shard.
     pub(crate) fn enter_shard(&mut self, now: Now) {
         self.sentinels.request = None;
+        self.map.kept.clear();
         self.stop_moves("this node has left its shard", now);
         self.bus.actions.push(Action::SlotsLost);
         self.changed(now);

@@ -173,10 +173,6 @@ impl Cluster {
                 ledger.keep(handover.target, Claims::of_slots(&given, handover.generation));
             }
         });
-        if durability == Durability::AwaitsSnapshot {
-            // After a restart from an earlier snapshot, it could neither give these keys back nor delete them.
-            store.request_sync();
-        }
         self.bus.log(Level::Notice, format!("This node has handed over {}.", name_slots(&handover.slots)));
         self.note_moved(Direction::Export, &handover.slots, now);
     }

@@ -4,7 +4,7 @@ use super::jobs::{Direction, JobId, JobState};
 use super::ledger::{Handover, Side};
 use super::message::{Offer, Transfer};
 use super::routes::Wait;
-use super::{HELD_WRITES, PATIENCE, Store, WINDOW, Work};
+use super::{HELD_WRITES, PATIENCE, Snapshots, Store, WINDOW, Work};
 use crate::bus::{Action, LinkId};
 use crate::claims::Generation;
 use crate::cluster::Cluster;
@@ -19,6 +19,7 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 /// The hand-over is aborted if the last changes take this long to send, or the target then makes no progress for this long.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEPALIVE: Duration = Duration::from_secs(1);
+const UNSAVED: &str = "it has received these slots, and cannot save a snapshot with them. Repair its disk";
 const UNCONFIRMED: &str = "its replicas or its disk do not confirm new entries of its log";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -135,13 +136,19 @@ impl Cluster {
     }
 
     /// Begins the next hand-over of the oldest job, when the last one is finished.
-    fn begin_export(&mut self, store: &dyn Store, now: Now) {
+    fn begin_export(&mut self, store: &mut dyn Store, now: Now) {
         let mut jobs = self.moves.jobs.running.iter();
         let Some(job) = jobs.find(|job| job.direction == Direction::Export && !job.left.is_empty()) else {
             return;
         };
         let (id, target) = (job.id, self.map.primary_in(job.peer));
+        // HO8: only a failure of that snapshot ends the wait, because a large one takes minutes.
+        let awaits_snapshot = self.has_unsaved(&job.left, store);
+        if awaits_snapshot {
+            store.request_snapshot();
+        }
         let obstacle = match target {
+            _ if awaits_snapshot && store.snapshots() == Snapshots::Failing => Some(UNSAVED.to_owned()),
             _ if self.ledger().released.is_some() => Some("its last hand-over is not finished".to_owned()),
             _ if !job.left.is_subset(self.map.own_slots()) => {
                 Some("it no longer has all of the slots".to_owned())
@@ -156,6 +163,10 @@ impl Cluster {
             }
             return;
         };
+        if awaits_snapshot {
+            self.moves.jobs.progressed_at = now.mono;
+            return;
+        }
         let (mut keys, batch) = (0, store.batch_keys());
         let fits = |slot: &_| {
             let has_room = keys < batch;

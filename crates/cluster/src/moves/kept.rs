@@ -2,7 +2,8 @@
 //!
 //! A target that saves only snapshots claims slots long before its files have their keys. Waiting for a snapshot in each
 //! hand-over would write all its data once for each slot that `redis-cli` moves. So the move continues, and the source hides
-//! the keys and reminds the target of them. A target that has restarted without them gives the slots back.
+//! the keys and reminds the target of them. A target that has restarted without them gives the slots back. Until
+//! then it hands them to no other shard, so at most one source keeps a slot.
 
 use super::jobs::{Direction, JobState, name_slots};
 use super::ledger::{Kept, Ledger};
@@ -23,7 +24,7 @@ pub(crate) enum Fate {
     Unsaved,
     /// It has lost the keys and no longer serves the slots, so the source takes them back.
     Returned,
-    /// It has lost the keys, but has acknowledged writes in the slots since. Neither copy may replace the other.
+    /// It has lost the keys, but may have acknowledged writes in the slots since. Neither copy may replace the other.
     Superseded,
 }
 
@@ -35,6 +36,64 @@ pub(super) struct Reminder {
 }
 
 impl Cluster {
+    /// Copies the kept slots of the ledger to the map, and leaves those there that are later than the ledger.
+    pub(super) fn store_kept(&mut self) {
+        let ledger = self.ledger();
+        if ledger.kept.is_empty() && self.map.kept.is_empty() {
+            return;
+        }
+        let mut all = Ledger { kept: ledger.kept.clone(), ..Ledger::EMPTY };
+        for Kept { target, claims } in &self.map.kept {
+            let later = claims.filter(|slot, claim| ledger.precedes(slot, claim));
+            if !later.is_empty() {
+                all.keep(*target, later);
+            }
+        }
+        if all.kept != self.map.kept {
+            self.map.kept = all.kept;
+            self.save();
+        }
+    }
+
+    /// Keeps the keys of those slots again that have left after the snapshot from which this shard has restarted.
+    pub(super) fn recall_kept(&mut self, store: &mut dyn Store, now: Now) {
+        if self.map.kept == self.ledger().kept {
+            return;
+        }
+        // A release in the snapshot is completed as usual, and other hidden slots have only a part of their keys.
+        let (ledger, hidden) = (self.ledger(), self.hidden_slots());
+        let is_whole = |slot, claim| {
+            ledger.precedes(slot, claim)
+                && store.keys_in(slot) > 0
+                && !hidden.contains(slot)
+                && self.map.own.claims.get(slot) < Some(claim)
+        };
+        let recalled =
+            Vec::from_iter(self.map.kept.iter().map(|kept| (kept.target, kept.claims.filter(is_whole))));
+        self.map.kept.clear();
+        self.write_ledger(store, now, |ledger| {
+            for (target, claims) in recalled.into_iter().filter(|(_, claims)| !claims.is_empty()) {
+                ledger.gone.raise(&claims);
+                ledger.stale = ledger.stale.union(&claims.slots());
+                ledger.keep(target, claims);
+            }
+        });
+        self.save();
+    }
+
+    /// Returns whether some of these slots have arrived after the last snapshot, on which this node depends. Their source
+    /// would delete its copy if they moved on.
+    pub(super) fn has_unsaved(&self, slots: &SlotSet, store: &dyn Store) -> bool {
+        store.snapshots() != Snapshots::Unneeded
+            && self.ledger().gained.above(&self.saved_gains(store)).overlaps(slots)
+    }
+
+    /// Returns the slots that had arrived before the last snapshot.
+    fn saved_gains(&self, store: &dyn Store) -> Claims {
+        let saved = store.saved_ledger().and_then(|text| Ledger::parse(text.as_bytes()));
+        saved.filter(|saved| saved.shard == Some(self.map.own.shard)).unwrap_or_default().gained
+    }
+
     /// Reminds a node that has sent a ping. A restarted target then gets the notice before the pong, and so before it serves
     /// the empty slots.
     pub(crate) fn remind_before_pong(&mut self, link: LinkId, node: NodeId) {
@@ -67,8 +126,7 @@ impl Cluster {
     }
 
     fn report_fates(&mut self, source: NodeId, claims: &Claims, store: &mut dyn Store, now: Now) {
-        let saved = store.saved_ledger().and_then(|text| Ledger::parse(text.as_bytes()));
-        let saved = saved.filter(|saved| saved.shard == Some(self.map.own.shard)).unwrap_or_default().gained;
+        let saved = self.saved_gains(store);
         let having = |fate| claims.filter(|slot, claim| self.fate(slot, claim, &saved, store) == fate);
         let [saving, stored, unsaved, returned, superseded] =
             [None, Some(Fate::Saved), Some(Fate::Unsaved), Some(Fate::Returned), Some(Fate::Superseded)]
@@ -114,7 +172,12 @@ impl Cluster {
         } else if ledger.ready().is_some_and(|ready| ready.slots.contains(slot)) {
             // The snapshot has the whole copy, and the source repeats its release.
             None
-        } else if store.keys_in(slot) > 0 && self.map.is_own(slot) && !self.has_partial_copy(slot) {
+        } else if store.has_run_writes()
+            && store.keys_in(slot) > 0
+            && self.map.is_own(slot)
+            && !self.has_partial_copy(slot)
+        {
+            // Without any write, the keys are from an earlier time in which this shard had the slot.
             Some(Fate::Superseded)
         } else {
             Some(Fate::Returned)
@@ -149,7 +212,7 @@ impl Cluster {
             Fate::Superseded => {
                 let text = format!(
                     "This node keeps, but does not serve, the keys of {}: the target has restarted without them, and \
-                     has taken new writes since.",
+                     may have taken new writes in them since.",
                     name_slots(&slots)
                 );
                 self.bus.log(Level::Warning, text);
@@ -165,7 +228,7 @@ impl Cluster {
             .filter(|(slot, claim)| self.map.is_taken(*slot, Some(Generation::after(Some(*claim)))))
             .map(|(slot, _)| slot)
             .collect();
-        // This node has got them back, and has then restarted from an earlier snapshot.
+        // This node has taken them back, and has then restarted from an earlier snapshot.
         let own: SlotSet = claims()
             .filter(|(slot, claim)| self.map.is_own(*slot) && self.map.own.claims.get(*slot) > Some(*claim))
             .map(|(slot, _)| slot)

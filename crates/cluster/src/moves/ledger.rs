@@ -182,6 +182,11 @@ impl Ledger {
         self.kept.extend((!claims.is_empty()).then_some(Kept { target, claims }));
     }
 
+    /// Returns whether it is from before the hand-over of a slot with this generation.
+    pub(crate) fn precedes(&self, slot: HashSlot, generation: Generation) -> bool {
+        self.gone.get(slot).max(self.gained.get(slot)) < Some(generation)
+    }
+
     pub(crate) fn kept_for(&self, target: ShardId) -> Option<&Kept> {
         self.kept.iter().find(|kept| kept.target.shard == target)
     }

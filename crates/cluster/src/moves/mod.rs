@@ -54,6 +54,7 @@ use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
 pub use coverage::{COVERED_PREFIX, Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
+pub(crate) use ledger::Kept;
 pub use ledger::gained_slots;
 pub(crate) use message::{Notice, Transfer, parse_message};
 pub use store::{Progress, Snapshots, Store, Work};
@@ -162,6 +163,7 @@ impl Cluster {
             let mut own = Claims::new();
             own.change(claims.map(|(slot, claim)| (slot, Some(claim))));
             self.moves.ledger.confine(&own);
+            self.map.kept.clear();
         }
     }
 
@@ -181,6 +183,7 @@ impl Cluster {
         self.moves.loaded_slots = self.moves.loaded_slots.without(&entry.gone.since(Generation::FIRST));
         self.moves.ledger.apply(entry);
         self.moves.has_void_ledger = false;
+        self.store_kept();
         self.bus.actions.push(Action::Masked);
         if changes_owners && self.adopt_ledger() {
             self.bus.actions.push(Action::SlotsLost);
@@ -230,7 +233,8 @@ impl Cluster {
     #[must_use]
     pub fn has_moves(&self) -> bool {
         let Moves { ledger, reminders, jobs, term, has_void_ledger, .. } = &self.moves;
-        (!ledger.is_at_rest() || *has_void_ledger || !reminders.is_empty()) && self.member.is_primary
+        let has_reminders = !reminders.is_empty() || !self.map.kept.is_empty();
+        (!ledger.is_at_rest() || *has_void_ledger || has_reminders) && self.member.is_primary
             || !jobs.running.is_empty()
             || term.import.is_some()
             || term.unclaimed.is_some()
@@ -260,6 +264,7 @@ impl Cluster {
             }
             self.handle_notices(store, now);
             self.end_orphaned_handovers(store, now);
+            self.recall_kept(store, now);
             self.exchange_reminders(store, now);
         }
         self.advance_import(store, now);

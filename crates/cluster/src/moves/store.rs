@@ -55,6 +55,8 @@ pub trait Store {
     fn snapshots(&self) -> Snapshots;
     /// Returns the ledger in the last snapshot that this process has saved.
     fn saved_ledger(&self) -> Option<&str>;
+    /// Returns whether a command has changed the data since this process has started.
+    fn has_run_writes(&self) -> bool;
     /// Whether it has keys or fields that expire.
     fn has_expiring(&self) -> bool;
 

@@ -386,7 +386,12 @@ impl Node {
                 Action::Masked => aftermath = aftermath.max(Aftermath::Masked),
                 Action::JobEnded(job, result) => {
                     let reply = result.map_or_else(
-                        |why| format!("-ERR The slot was not moved: {}\r\n", why.replace(['\r', '\n'], " ")),
+                        |why| {
+                            format!(
+                                "-ERR The move of the slot has not finished: {}\r\n",
+                                why.replace(['\r', '\n'], " ")
+                            )
+                        },
                         |()| "+OK\r\n".to_owned(),
                     );
                     for (_, session) in cluster.job_waiters.extract_if(.., |(awaited, _)| *awaited == job) {

@@ -230,6 +230,10 @@ impl Store for NodeStore<'_> {
         self.node.saving.saved_ledger.as_deref()
     }
 
+    fn has_run_writes(&self) -> bool {
+        self.node.log.changes > 0
+    }
+
     fn has_expiring(&self) -> bool {
         self.node.data.has_expiries()
     }

@@ -1,6 +1,7 @@
 //! Moves slots between the shards of a cluster of real processes. The stage `moves` of the simulator adds the faults.
 
 use tanist_client::flat;
+use tanist_local::process::Signal;
 
 use super::shards::Cluster;
 use super::wait_until;
@@ -230,15 +231,18 @@ fn source_keeps_moved_keys_until_a_snapshot_of_the_target_has_them() {
     assert!(cluster.move_slot(0, 1).contains("state success"));
     cluster.await_reply(1, "INFO persistence", "rdb_last_bgsave_status:err");
     assert_eq!([cluster.call(0, "DBSIZE"), cluster.call(1, "GET {b}n")], ["0", "1"]);
-    assert!(cluster.call(0, "INFO keyspace").contains("keys=2"));
+    let has_key = |i| cluster.call(i, "SAVE") == "OK" && cluster.has_saved(i, b"{b}n");
+    assert!(has_key(0) && has_key(3));
 
     let id = cluster.call(1, "CLUSTER MYID");
     assert_eq!(cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {id}")), "OK");
     cluster.await_reply(0, "CLUSTER GETSLOTMIGRATIONS", "the target cannot save its snapshot");
 
+    // The source would delete its copy if the slot moved back or on.
+    assert!(cluster.move_slot(1, 2).contains("cannot save a snapshot with them"));
+
     std::fs::remove_dir(cluster.nodes[1].dir.join("dump.rdb")).unwrap();
-    let is_empty = |i| cluster.call(i, "INFO keyspace").trim() == "# Keyspace";
-    wait_until("the source has deleted its keys", || [0, 3].into_iter().all(is_empty));
+    wait_until("the source has deleted its keys", || !has_key(0) && !has_key(3));
     assert!(cluster.has_saved(1, b"{b}n"));
 }
 
@@ -250,12 +254,49 @@ fn target_that_restarts_without_the_moved_keys_gives_their_slot_back() {
     // The successor of the source continues to keep them.
     assert_eq!(cluster.call(3, "CLUSTER FAILOVER"), "OK");
     cluster.await_roles(3, 0);
-    cluster.nodes[4].process.signal(tanist_local::process::Signal::STOP);
+    cluster.nodes[4].process.signal(Signal::STOP);
     [1, 4].into_iter().for_each(|i| cluster.kill(i));
     std::fs::remove_dir(cluster.nodes[1].dir.join("dump.rdb")).unwrap();
     [1, 4].into_iter().for_each(|i| cluster.restart(i));
     wait_until("the source serves its keys again", || cluster.call(3, "GET {b}n") == "1");
     cluster.await_reply(1, "GET {b}n", &cluster.redirect("MOVED", 3));
+}
+
+#[test]
+fn slot_returns_to_the_snapshot_of_its_source_if_both_shards_crash() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(0, "SAVE"), "OK");
+    cluster.block_snapshots(1);
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    let has_stored = |i: usize| {
+        std::fs::read_to_string(cluster.nodes[i].dir.join("nodes.conf")).unwrap().contains(" kept ")
+    };
+    wait_until("the source has stored what it keeps", || has_stored(0));
+    cluster.kill_together(0..6);
+    std::fs::remove_dir(cluster.nodes[1].dir.join("dump.rdb")).unwrap();
+    (0..6).for_each(|i| cluster.restart(i));
+    wait_until("the source serves its keys again", || {
+        [0, 3].iter().any(|i| cluster.call(*i, "GET {b}n") == "1")
+    });
+}
+
+#[test]
+fn keys_from_an_earlier_snapshot_of_the_target_do_not_replace_the_moved_ones() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(0, "SAVE"), "OK");
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    assert_eq!(cluster.call_all(1, &["DEL {b}copied", "INCR {b}n"]), "2");
+    cluster
+        .connect(0)
+        .0
+        .request(&["CONFIG", "SET", "save", "3600 1", "rdb-key-save-delay", "600000000"])
+        .unwrap();
+    assert!(cluster.move_slot(1, 0).contains("state success"));
+    cluster.nodes[3].process.signal(Signal::STOP);
+    [0, 3].into_iter().for_each(|i| cluster.kill(i));
+    [0, 3].into_iter().for_each(|i| cluster.restart(i));
+    wait_until("the slot has returned", || cluster.call(1, "GET {b}n") == "2");
+    assert_eq!(cluster.call(1, "EXISTS {b}copied"), "0");
 }
 
 #[test]

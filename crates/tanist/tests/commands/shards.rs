@@ -451,11 +451,13 @@ fn files_of_replicas_count_if_their_primaries_have_none() {
 }
 
 #[test]
-fn plan_warns_if_moved_keys_would_wait_for_a_snapshot() {
+fn plan_has_no_warning_if_the_source_keeps_the_keys_until_a_snapshot() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");
     let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
-    cluster.expect(&format!("cluster remove {names} --cluster NODE --dry-run"), 0, "are on no disk until");
+    let words = format!("cluster remove {names} --cluster {} --dry-run", ports::local(cluster.port + 1));
+    let plan = text(&command().args(words.split(' ')).output().unwrap());
+    assert!(plan.contains("plan:") && !plan.contains("are on no disk until"), "{plan}");
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub enum Mishap {
     AssignedPart,
     /// HO9: a source is cut off together with its target, just before its release.
     SourceCutOff,
-    /// HO8: both nodes of a target crash before their snapshots have the keys of a move.
+    /// HO8: a target crashes before its snapshots have the keys of a move, alone or with its source.
     UnsavedImport,
     /// A situation of the stage `recoveries`.
     Outage(recoveries::Outage),
@@ -288,16 +288,19 @@ impl World {
         self.run_for(ms(100))?;
         self.nodes().for_each(|id| self.order_line(id, "SAVE"));
         self.run_for(ms(1_000))?;
-        targets.iter().for_each(|id| self.order_line(*id, "CONFIG SET rdb-key-save-delay 60000000"));
+        self.nodes().for_each(|id| self.order_line(id, "CONFIG SET rdb-key-save-delay 60000000"));
         self.move_until_release()?;
         self.wait_until("the slot has moved", ms(5_000), |w| {
             w.nodes().all(|id| w.owns(id, &key) == targets.contains(&id))
         })?;
+        self.run_for(ms(300))?;
         self.pause_up_to(3_000)?;
-        targets.iter().for_each(|id| self.keep_down(*id));
-        // The log of the target's shard loses its end.
+        let with_source = self.fault_rng.chance(1, 2);
+        let crashed = Vec::from_iter(self.mates(FIRST).filter(|_| with_source).chain(targets));
+        crashed.iter().for_each(|id| self.keep_down(*id));
+        // Their logs lose their ends.
         self.shards.is_forming = true;
-        self.start_in_any_order(targets)?;
+        self.start_in_any_order(crashed)?;
         self.wait_until("the moves have ended", ms(40_000), |w| {
             w.primaries().is_some() && w.have_moves_ended()
         })?;
