@@ -237,14 +237,16 @@ def test_witnesses_stay_while_a_node_is_away(site):
 
 
 def test_witnesses_stay_if_only_a_node_without_its_files_replies(site):
-    (a, b), sentinels, _ = site.group(size=2, quorum_commit=True)
+    (a, b), sentinels, early = site.group(size=2, quorum_commit=True)
     wait("the witnesses", lambda: all(node.field("tanist_quorum_witnesses") == "3" for node in (a, b)))
     crash(b)
-    write(a, "later")
+    later = write(a, "later")
     crash(a, *sentinels)
     b.wipe(f"replicaof {a.host} {PORT}")
     b.start()
     for sentinel in sentinels:
         sentinel.start()
-        wait("its report", lambda s=sentinel: b"disconnected" not in repr(s.call("SENTINEL", "REPLICAS", "mymaster")).encode())
+        wait("its report", lambda s=sentinel: "disconnected" not in s.call("SENTINEL", "REPLICAS", "mymaster"))
         assert "`SENTINEL REMOVE mymaster FORCE`" in sentinel.call("SENTINEL", "REMOVE", "mymaster")
+    a.start()
+    prevented([a, b], sentinels, early, later)
