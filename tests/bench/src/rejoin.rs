@@ -84,9 +84,10 @@ impl Group {
         Ok(Group { nodes, _sentinels: sentinels, keys })
     }
 
-    /// Repeats [`Group::pause`] until the logs have diverged.
+    /// Repeats [`Group::pause`] until the logs have diverged. On a fast machine, the resumed primary usually reads the
+    /// sentinels' commands before any waiting write, so only about one pause in ten gives a sample.
     fn rejoin(&self, resync: Resync) -> Result<Duration> {
-        (0..10).find_map(|_| self.pause(resync).transpose()).context("the logs have not diverged")?
+        (0..100).find_map(|_| self.pause(resync).transpose()).context("the logs have not diverged")?
     }
 
     /// Pauses the primary. Returns the time from the end of the pause until a new write is on three disks, or `None` if
