@@ -2,8 +2,8 @@
 //!
 //! A target that saves only snapshots claims slots long before its files have their keys. Waiting for a snapshot in each
 //! hand-over would write all its data once for each slot that `redis-cli` moves. So the move continues, and the source hides
-//! the keys and reminds the target of them. A target that has restarted without them gives the slots back. Until
-//! then it hands them to no other shard, so at most one source keeps a slot.
+//! the keys and reminds the target of them. A target that has restarted without them gives the slots back. Until its
+//! snapshot has them, it hands them to no other shard, so at most one source keeps a slot.
 
 use super::jobs::{Direction, JobState, name_slots};
 use super::ledger::{Kept, Ledger};

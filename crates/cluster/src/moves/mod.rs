@@ -10,7 +10,8 @@
 //!   holds the commands, sends the end   ->      READY, reports that when it is committed
 //!   RELEASED, redirects the commands
 //!   reports that when it is committed   ->      GAINED, serves the slots
-//!   GONE, deletes the keys              <-      claims the slots and reports that, when it is durable
+//!   GONE, hides the keys                <-      claims the slots and reports that, when it is durable
+//!   deletes the keys                    <-      reports that its files have them
 //! ```
 //!
 //! The commit of the release decides the hand-over. Up to that step it needs one connection, and ends with it. The later

@@ -41,6 +41,12 @@ impl Cluster {
             .any(|bytes| bytes == key)
     }
 
+    /// Returns whether a node has a key that contains `text`. Only its snapshot shows the keys that it does not serve.
+    fn holds(&self, i: usize, text: &[u8]) -> bool {
+        self.await_reply(i, "SAVE", "OK");
+        self.has_saved(i, text)
+    }
+
     fn redirect(&self, kind: &str, to: usize) -> String {
         format!("{kind} {SLOT} 127.0.0.1:{}", self.port_of(to))
     }
@@ -97,8 +103,7 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
     assert!(cluster.move_slot(0, 1).contains("state success"));
     assert!(read_all(&cluster, 1) == before);
     assert!(client.command("GET {b}text").ends_with(&cluster.redirect("MOVED", 1)));
-    let is_empty = |i| cluster.call(i, "INFO keyspace").trim() == "# Keyspace";
-    wait_until("the source has deleted its keys", || [0, 3].into_iter().all(is_empty));
+    wait_until("the source has deleted its keys", || !cluster.holds(0, b"{b}") && !cluster.holds(3, b"{b}"));
 
     cluster.kill_together(0..6);
     (0..6).for_each(|i| cluster.restart(i));
@@ -231,7 +236,7 @@ fn source_keeps_moved_keys_until_a_snapshot_of_the_target_has_them() {
     assert!(cluster.move_slot(0, 1).contains("state success"));
     cluster.await_reply(1, "INFO persistence", "rdb_last_bgsave_status:err");
     assert_eq!([cluster.call(0, "DBSIZE"), cluster.call(1, "GET {b}n")], ["0", "1"]);
-    let has_key = |i| cluster.call(i, "SAVE") == "OK" && cluster.has_saved(i, b"{b}n");
+    let has_key = |i| cluster.holds(i, b"{b}n");
     assert!(has_key(0) && has_key(3));
 
     let id = cluster.call(1, "CLUSTER MYID");
@@ -348,9 +353,7 @@ fn keys_stay_if_the_target_cannot_keep_them_safely() {
     let used: usize = cluster.connect(1).0.info("memory").unwrap()["used_memory"].parse().unwrap();
     assert_eq!(cluster.call(1, &format!("CONFIG SET maxmemory {}", used + 500_000)), "OK");
     assert!(cluster.move_slot(0, 1).contains("reached its maxmemory"));
-    [1, 4].into_iter().for_each(|i| {
-        wait_until("the partial copy is deleted", || cluster.call(i, "INFO keyspace").trim() == "# Keyspace")
-    });
+    wait_until("the partial copy is deleted", || !cluster.holds(1, b"{b}") && !cluster.holds(4, b"{b}"));
 
     assert_eq!(cluster.call(0, "CONFIG SET quorum-commit yes"), "OK");
     cluster.await_reply(0, "INFO replication", "tanist_quorum_in_sync:2");
