@@ -1,5 +1,7 @@
 """An address leads to another server than the group expects."""
 
+import pytest
+
 from tests.lab.faults import crash, cut, heal, start
 from tests.lab.namespaces import require_isolation
 from tests.lab.processes import run, wait
@@ -111,19 +113,21 @@ def test_other_group_without_sentinels_has_the_address_of_the_primary(site):
     _replace_primary_by_other_group(site, has_sentinels=False)
 
 
-def test_former_redis_takes_the_port_of_the_primary(site):
+@pytest.mark.parametrize("replicas", ["running", "down"])
+def test_former_redis_takes_the_port_of_the_primary(site, replicas):
     redis = site.redis()
     oldest = write(redis, "oldest")
     redis.shut_down()
     first = site.node(*SNAPSHOTS, snapshot=redis.data / "dump.rdb", host=redis.host)
     (a, b, c), sentinels, early = site.group(quorum_commit=True, primary=first)
-    crash(*sentinels, a)
+    stopped = [a] if replicas == "running" else [b, c, a]
+    crash(*sentinels, *stopped)
     redis.start()
     assert has(redis, oldest) and not has(redis, early)
     start(*sentinels)
     later = offer(sentinels, "later")
     crash(redis)
-    a.start()
+    start(*stopped)
     prevented([a, b, c], sentinels, oldest, early, later)
 
 

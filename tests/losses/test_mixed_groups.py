@@ -8,7 +8,7 @@ from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, replica_of
 
-from .checks import has, recoverable, write
+from .checks import has, prevented, recoverable, write
 from .scenario import MARKS, known_replica, known_sentinels
 
 pytestmark = MARKS
@@ -24,6 +24,16 @@ def test_outdated_node_replaces_a_redis_primary(site):
     heal()
     b.start()
     recoverable([b, c], sentinels, early, later, third)
+
+
+def test_redis_replica_replaces_the_nodes_of_a_sealed_group(site):
+    (a, b), sentinels, early = site.group(size=2)
+    redis = site.redis(replica_of(a))
+    later = write(a, "later", [b, redis])
+    wait("the discovery", lambda: all(known_replica(redis) in sentinel.config.read_text() for sentinel in sentinels))
+    crash(*sentinels, b, a)
+    start(*sentinels)
+    prevented([redis], sentinels, early, later)
 
 
 def test_redis_sentinels_promote_an_empty_replica(site):

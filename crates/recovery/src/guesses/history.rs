@@ -36,6 +36,12 @@ impl History {
     pub fn rules_out(&self, id: Option<ReplId>) -> bool {
         !self.is_empty() && id.is_some_and(|id| !self.0.contains(&id))
     }
+
+    /// Returns the id that was added last.
+    #[must_use]
+    pub fn latest(&self) -> Option<ReplId> {
+        self.0.last().copied()
+    }
 }
 
 impl fmt::Display for History {

@@ -40,6 +40,25 @@ impl Group {
             foreign.has_our_sentinel |= is_ours;
         }
     }
+
+    /// Returns whether a replica has accepted the log of the server at the address of the primary.
+    pub(super) fn is_primary_followed(&self) -> bool {
+        self.replicas().any(|n| n.is_reachable() && n.info.link_up && n.follows(self.primary()))
+    }
+
+    /// Returns whether Redis or Valkey has the address of the primary, and nothing shows that it has the data of the group.
+    ///
+    /// They report no id, so a server that was stopped after a migration looks like one that has replaced a Tanist primary.
+    /// The replicas refuse it only when their full resync begins, which can be seconds later.
+    pub(crate) fn has_unproven_primary(&self) -> bool {
+        let primary = self.primary();
+        self.identity.sealed().is_some()
+            && primary.is_redis()
+            && primary.confirmed_run != primary.run_id
+            && self.history.rules_out(primary.info.log_id)
+            && primary.info.previous_log_id != self.history.latest()
+            && !self.is_primary_followed()
+    }
 }
 
 /// Returns whether a node takes part in a failover. `me` is this sentinel.
@@ -139,8 +158,11 @@ impl Sentinel {
                 })
             }
             None if primary.is_redis() => {
+                // The fence of the failover ends the refusals, but refutes none.
+                let was_rejected =
+                    primary.detector.evidence() == Some(Evidence::Replaced) && !g.is_primary_followed();
                 g.identity.sealed().is_some()
-                    && g.replicas().any(|n| n.follows(primary) && n.rejects_primary())
+                    && (was_rejected || g.replicas().any(|n| n.follows(primary) && n.rejects_primary()))
             }
             None => return,
         };

@@ -63,7 +63,7 @@ impl Group {
         // Redis, Valkey and earlier versions pass no id on.
         let is_continued = primary.info.identity.is_none()
             && primary.is_reachable()
-            && self.replicas().any(|n| n.is_reachable() && n.info.link_up && n.follows(primary))
+            && self.is_primary_followed()
             && primary.confirmed_run == primary.run_id;
         // An operator has let the running primary copy another server, and its replicas follow it there.
         let is_replaced_in_place = primary.info.role == Some(Role::Primary)

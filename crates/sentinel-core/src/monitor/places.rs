@@ -22,7 +22,9 @@ pub(crate) fn record_place(g: &mut Group, ix: NodeIx) {
     let Some(n) = g.nodes.get(&ix) else { return };
     let has_right_role = match n.info.role {
         // The first one is what the operator configured. A later run must have one of our replicas.
-        Some(Role::Primary) if ix == g.primary => n.confirmed_run.is_none() || has_our_replica(g, n),
+        Some(Role::Primary) if ix == g.primary => {
+            !g.has_unproven_primary() && (n.confirmed_run.is_none() || has_our_replica(g, n))
+        }
         Some(Role::Replica) if ix != g.primary => n.info.link_up && n.follows(g.primary()),
         _ => false,
     };
@@ -134,6 +136,7 @@ impl Sentinel {
     pub(crate) fn record_log(&mut self, g: &mut Group) {
         let info = &g.primary().info;
         if let Some(id) = info.log_id.filter(|_| info.role == Some(Role::Primary))
+            && !g.has_unproven_primary()
             && g.history.record(id)
         {
             self.disk.mark();

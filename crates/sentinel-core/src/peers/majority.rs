@@ -102,9 +102,9 @@ impl Sentinel {
         !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit && !is_confirmed
     }
 
-    /// Returns whether the other sentinels have probably replaced our primary, so that clients should ask them.
+    /// Returns whether our primary has probably been replaced, so that clients should ask other sentinels.
     pub(crate) fn doubts_primary(&self, g: &Group) -> bool {
-        g.membership() == Membership::Rejected || self.is_cut_off_with_primary(g)
+        g.membership() == Membership::Rejected || g.has_unproven_primary() || self.is_cut_off_with_primary(g)
     }
 
     /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client.
