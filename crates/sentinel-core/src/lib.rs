@@ -124,6 +124,8 @@ pub struct Sentinel {
     /// When the next timer is due, as of the end of the last step.
     next: Option<Mono>,
     tilt: Tilt,
+    /// Set while the questions for a primary wait after the start, at most until then.
+    first_look_until: Option<Mono>,
     /// Set inside a node of a cluster.
     embedded: Option<embedded::Embedded>,
     crash_after_election: bool,
@@ -168,6 +170,7 @@ impl Sentinel {
             used: Usage::default(),
             next: None,
             tilt: Tilt::default(),
+            first_look_until: Some(now.mono + timing::FIRST_LOOK),
             embedded: None,
             crash_after_election: false,
             crash_after_promotion: false,
@@ -217,6 +220,7 @@ impl Sentinel {
         }
         self.run_due();
         self.shared_links.take_joined().into_iter().for_each(|(link, ends)| self.link_up(link, ends));
+        self.check_first_look();
         self.flush();
         out.append(&mut self.out);
         self.schedule();

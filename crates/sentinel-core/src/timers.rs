@@ -122,10 +122,10 @@ impl Sentinel {
         first
     }
 
-    /// Returns the earliest timer that belongs to no group: of the disk, TILT mode, scripts and idle clients.
+    /// Returns the earliest timer that belongs to no group: of the disk, TILT mode, scripts and clients.
     fn earliest_global(&self) -> Option<Mono> {
         let scripts = self.scripts.deadline(self.timing.script_max_runtime);
-        [self.disk.deadline(), self.tilt.until, scripts, self.sessions.idle_check_at]
+        [self.disk.deadline(), self.tilt.until, scripts, self.sessions.idle_check_at, self.first_look_until]
             .into_iter()
             .flatten()
             .min()

@@ -206,6 +206,8 @@ pub(crate) fn back_off(repeats: u32) -> Duration {
 
 /// Maximum number of times that the timeouts of a failover are doubled.
 pub(crate) const MAX_DOUBLINGS: u32 = 5;
+/// How long after the start the questions for a primary wait for its first reply.
+pub(crate) const FIRST_LOOK: Duration = Duration::from_millis(500);
 /// From this number of groups on, periodic requests and writes of the file are batched.
 pub(crate) const MANY_GROUPS: u32 = 10;
 /// Minimum time between two of those writes, for each group, since each write renders all groups.

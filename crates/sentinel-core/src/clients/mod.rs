@@ -4,6 +4,7 @@
 pub(crate) mod acl;
 mod admission;
 mod counts;
+mod first_look;
 
 pub(crate) use admission::Admission;
 use counts::Counts;
@@ -61,6 +62,8 @@ pub(crate) enum Blocker {
     Scripts,
     /// Reading or writing the ACL file.
     AclFile,
+    /// The first replies of the primaries after the start.
+    FirstLook,
 }
 
 /// State of `CLIENT REPLY`.
@@ -201,11 +204,17 @@ impl Sentinel {
     pub(crate) fn resolved(&mut self, host: String, ip: Option<IpAddr>) {
         self.host_found(&host, ip);
         self.names.insert(host.clone(), ip);
+        self.resume(&Blocker::Address(host.clone()));
+        self.names.remove(&host);
+    }
+
+    /// Executes the commands that have waited for `blocker` again, and then those after them.
+    fn resume(&mut self, blocker: &Blocker) {
         let waiting: Vec<SessionId> = self
             .sessions
             .all
             .values()
-            .filter(|s| matches!(&s.waiting, Some((Blocker::Address(h), _)) if *h == host))
+            .filter(|s| s.waiting.as_ref().is_some_and(|(wanted, _)| wanted == blocker))
             .map(|s| s.id)
             .collect();
         for id in waiting {
@@ -215,7 +224,6 @@ impl Sentinel {
             self.execute(id, args);
             self.drain_queue(id);
         }
-        self.names.remove(&host);
     }
 
     /// Checks the scripts that the current command names; the command waits for the result.

@@ -16,7 +16,10 @@ impl Sentinel {
         self.group_named(&call.text(2)).ok_or("ERR No such master with that name")
     }
 
-    pub(crate) fn cmd_masters(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+    pub(crate) fn cmd_masters(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        if self.awaits_first_look(call.session, call.args) {
+            return Ok(Done::Later);
+        }
         r.array(self.groups.len());
         for g in self.groups.values() {
             show::write(&self.primary_fields(g), r);
@@ -25,6 +28,9 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_master(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        if self.awaits_first_look(call.session, call.args) {
+            return Ok(Done::Later);
+        }
         let g = self.named(call)?;
         show::write(&self.primary_fields(g), r);
         Ok(Done::Now)
@@ -48,6 +54,9 @@ impl Sentinel {
     /// Replies with the address of a primary. Replies with null if this sentinel has been without a majority
     /// for too long, so that another primary may have been elected, or if the address leads to another group's data.
     pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        if self.awaits_first_look(call.session, call.args) {
+            return Ok(Done::Later);
+        }
         match self.group_named(&call.text(2)) {
             Some(g) if !self.is_view_stale(g) && !self.doubts_primary(g) && !self.has_replaced_primary(g) => {
                 let addr = &g.primary().addr;

@@ -1,6 +1,6 @@
 //! Sessions: admission, closing, errors, limits and counters.
 
-use tanist_sentinel_core::{Config, Input, Output, ProcessInfo, Sentinel, SessionId, Usage};
+use tanist_sentinel_core::{Config, Input, LinkLoss, Output, ProcessInfo, Sentinel, SessionId, Usage};
 use tanist_types::{Mono, Now};
 
 const NOW: Now = Now { mono: Mono::from_millis(1), wall_us: 0 };
@@ -311,4 +311,44 @@ fn renamed_commands_have_only_their_new_names() {
         assert!(rig.send(1, name).starts_with("-ERR unknown command"), "{name}");
     }
     assert!(rig.send(1, "ROLE").contains("sentinel"));
+}
+
+/// Starts a sentinel with a stored group id, and asks it for the primary. Also returns its first outputs.
+fn ask_at_the_start(question: &str) -> (Rig, Vec<Output>) {
+    let (myid, group) = ("a".repeat(40), "b".repeat(40));
+    let text = format!(
+        "sentinel myid {myid}\nsentinel monitor m 127.0.0.1 6379 1\n#tanist identity m {group}:sealed:0.0\n"
+    );
+    let config = Config::parse(&text).expect("a good file");
+    let mut rig = Rig { sentinel: Sentinel::new(config, ProcessInfo::default(), NOW, 7), now: NOW };
+    let outputs = rig.outputs(Input::Tick);
+    rig.open(1, LOCAL);
+    assert_eq!(rig.send(1, question) + &rig.send(1, "PING"), "", "{question}");
+    (rig, outputs)
+}
+
+#[test]
+fn silent_primary_is_named_half_a_second_after_the_start() {
+    for question in ["SENTINEL GET-MASTER-ADDR-BY-NAME m", "SENTINEL MASTER m", "SENTINEL MASTERS"] {
+        let (mut rig, _) = ask_at_the_start(question);
+        assert_eq!(rig.run_until(500), "");
+        let replies = rig.run_until(501);
+        assert!(replies.contains("6379") && replies.ends_with("+PONG\r\n"), "{replies}");
+    }
+}
+
+#[test]
+fn stopped_primary_is_named_at_once_after_the_start() {
+    let (mut rig, mut outputs) = ask_at_the_start("SENTINEL GET-MASTER-ADDR-BY-NAME m");
+    let mut replies = String::new();
+    while let Some(output) = outputs.pop() {
+        match output {
+            Output::Connect { link, .. } => {
+                outputs.extend(rig.outputs(Input::LinkDown { link, why: LinkLoss::Refused }))
+            }
+            Output::Reply { bytes, .. } => replies += str::from_utf8(&bytes).expect("text"),
+            _ => {}
+        }
+    }
+    assert!(replies.contains("6379"), "{replies}");
 }
