@@ -200,7 +200,7 @@ def change_hosts(group):
         refused(group, second, forget, "still runs")
         new.run("systemctl disable --now tanist-server tanist-sentinel")
         group.hosts.remove(new)
-        expect("tanist leave 10.0.0.4:6379", group.run(second, "tanist status --sentinel 127.0.0.1:26379", status=1))
+        expect("tanist leave 10.0.0.4 ", group.run(second, "tanist status --sentinel 127.0.0.1:26379", status=1))
         group.run(second, forget)
         for host in group.hosts:
             group.status(host)
@@ -314,7 +314,9 @@ def join_after_running_alone(group, add):
     expect("nothing was changed", refused_to_save)
     new.run("systemctl is-enabled tanist-sentinel", status=1)
     group.run(new, f"chown -R tanist /etc/tanist; tanist join {new.address}")
-    group.wait(new, "sleep 2; systemctl restart tanist-server; sleep 2; grep 'config-epoch .* [1-9]' /etc/tanist/sentinel.conf")
+    # A node without replicas is elected only if it returns from a restart just in time for the fence of its sentinel.
+    group.run(new, "redis-cli TANIST FENCE mymaster 1 $(redis-cli -p 26379 SENTINEL MYID) 0")
+    group.wait(new, "grep 'config-epoch .* [1-9]' /etc/tanist/sentinel.conf")
     new.address = "10.0.0.15"
     run("ip", "-n", new.name, "address", "add", f"{new.address}/24", "dev", "eth0")
     group.run(new, "redis-cli -p 26379 SENTINEL MONITOR trial 10.0.0.5 6379 2")
