@@ -124,8 +124,7 @@ impl Coverage {
         self.shard = ledger.shard;
         let kept =
             ledger.gained.iter().filter(|(slot, generation)| Some(*generation) > ledger.gone.get(*slot));
-        let (kept, given): (SlotSet, _) =
-            (kept.map(|(slot, _)| slot).collect(), ledger.gone.since(Generation::FIRST));
+        let (kept, given): (SlotSet, _) = (kept.map(|(slot, _)| slot).collect(), ledger.gone.slots());
         // The shard deletes its old keys of the slots that it imports.
         let deleted = ledger.import.iter().fold(given.clone(), |all, (import, _)| all.union(&import.slots));
         self.recorded = self.recorded.without(&deleted).union(&kept);

@@ -13,6 +13,7 @@ use crate::bus::{Level, LinkId};
 use crate::claims::{Claims, Generation};
 use crate::cluster::Cluster;
 use crate::message::Message;
+use std::collections::BTreeMap;
 use tanist_types::{HashSlot, Mono, NodeId, Now, ShardId, SlotSet};
 
 /// The reply of a target to [`Notice::Kept`].
@@ -127,7 +128,10 @@ impl Cluster {
 
     fn report_fates(&mut self, source: NodeId, claims: &Claims, store: &mut dyn Store, now: Now) {
         let saved = self.saved_gains(store);
-        let having = |fate| claims.filter(|slot, claim| self.fate(slot, claim, &saved, store) == fate);
+        let fates = BTreeMap::from_iter(
+            claims.iter().map(|(slot, claim)| (slot, self.fate(slot, claim, &saved, store))),
+        );
+        let having = |fate| claims.filter(|slot, _| fates[&slot] == fate);
         let [saving, stored, unsaved, returned, superseded] =
             [None, Some(Fate::Saved), Some(Fate::Unsaved), Some(Fate::Returned), Some(Fate::Superseded)]
                 .map(having);

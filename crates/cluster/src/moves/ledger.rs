@@ -154,7 +154,7 @@ impl Ledger {
     /// HO10: keeps the ledger of a backup from changing the owners of slots, or deleting the keys of those in `own`. Generations
     /// begin again after Redis has run on the files, and after a lost shard was forgotten, so those of a backup may be higher.
     pub(crate) fn confine(&mut self, own: &Claims) {
-        let served = own.since(Generation::FIRST);
+        let served = own.slots();
         self.gained.change(HashSlot::all().filter(|slot| !served.contains(*slot)).map(|slot| (slot, None)));
         self.gone.change(served.iter().map(|slot| (slot, None)));
         self.stale = self.stale.without(&served);

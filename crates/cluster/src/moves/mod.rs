@@ -36,7 +36,7 @@ mod routes;
 mod store;
 
 use crate::bus::{Action, LinkId};
-use crate::claims::{Claims, Generation};
+use crate::claims::Claims;
 use crate::cluster::Cluster;
 use crate::message::Message;
 use decision::Confirmation;
@@ -181,7 +181,7 @@ impl Cluster {
 
     fn apply(&mut self, entry: Ledger, now: Now) {
         let changes_owners = !entry.gained.is_empty() || !entry.gone.is_empty();
-        self.moves.loaded_slots = self.moves.loaded_slots.without(&entry.gone.since(Generation::FIRST));
+        self.moves.loaded_slots = self.moves.loaded_slots.without(&entry.gone.slots());
         self.moves.ledger.apply(entry);
         self.moves.has_void_ledger = false;
         self.store_kept();
