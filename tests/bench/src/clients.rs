@@ -167,17 +167,23 @@ pub(super) fn connections(setting: &Setting, contenders: &[Contender]) -> Result
     let mut comparison = Comparison::new(setting, &servers);
     // Each connection occupies a port of the client for a while after its end.
     comparison.turns = 3;
-    comparison.add_costs("connect", |addr| Ok(Box::new(move || ping_once(addr))))?;
+    comparison.add_costs("connect", |addr| Ok(Box::new(move || ping_once(addr, 1))))?;
     Ok(comparison.columns)
 }
 
-/// Connects, sends `PING` and closes. Returns the number of commands.
-pub(super) fn ping_once(addr: SocketAddr) -> Result<u64> {
-    let (mut stream, mut reply) = (TcpStream::connect(addr)?, [0; 7]);
-    stream.write_all(b"*1\r\n$4\r\nPING\r\n")?;
-    stream.read_exact(&mut reply)?;
-    ensure!(&reply == b"+PONG\r\n", "unexpected reply to PING: {}", reply.escape_ascii());
-    Ok(1)
+/// Lets so many clients connect at once, send `PING` and close. Returns the number of commands.
+pub(super) fn ping_once(addr: SocketAddr, clients: u64) -> Result<u64> {
+    let send = |_| {
+        let mut stream = TcpStream::connect(addr)?;
+        stream.write_all(b"*1\r\n$4\r\nPING\r\n")?;
+        Ok(stream)
+    };
+    for mut stream in (0..clients).map(send).collect::<Result<Vec<_>>>()? {
+        let mut reply = [0; 7];
+        stream.read_exact(&mut reply)?;
+        ensure!(&reply == b"+PONG\r\n", "unexpected reply to PING: {}", reply.escape_ascii());
+    }
+    Ok(clients)
 }
 
 /// Almost every key is new.

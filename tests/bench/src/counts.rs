@@ -75,8 +75,9 @@ fn rows(
     mut count: impl FnMut(&str, Work<'_>) -> Result<Sample>,
 ) -> Result<Vec<Sample>> {
     let rounds = if setting.quick { 50 } else { 300 };
-    let connect = || clients::ping_once(server.addr);
-    let mut samples = vec![count("connect", &mut || (0..2 * rounds).map(|_| connect()).sum())?];
+    // A single client would cost one to three turns of the server's loop, depending on when the two are scheduled.
+    let connect = || clients::ping_once(server.addr, 50);
+    let mut samples = vec![count("connect", &mut || (0..rounds / 5).map(|_| connect()).sum())?];
     let mut add = |name: &str, load: Load| {
         let mut runner = Runner::connect(server.addr, load)?;
         runner.run(Duration::ZERO)?;
