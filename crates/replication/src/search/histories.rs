@@ -63,10 +63,11 @@ impl RoleSearch {
     }
 
     /// Whether this node should copy the log of a former replica from [`RoleSearch::reports`]. The branches among those
-    /// continue everything that this node has written.
+    /// continue everything that this node has written. But one of an earlier epoch has lost the election that began this
+    /// node's history, and would refuse the request (R1).
     pub(super) fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
         let own = self.index(history).map(|index| Rank { index, is_branch: false, end });
-        self.rank(report).is_some_and(|rank| rank.is_branch || Some(rank) > own)
+        self.rank(report).is_some_and(|rank| rank.is_branch && report.epoch >= self.epoch || Some(rank) > own)
     }
 }
 

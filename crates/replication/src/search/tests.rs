@@ -594,6 +594,27 @@ fn node_does_not_resume_with_the_log_of_a_later_election() {
     assert_eq!(w.verdict(60_000), Verdict::Wait(Awaited::Assignment));
 }
 
+/// The node has written under history 7, and only the marker of its election in epoch 3 under history 9.
+#[test]
+fn branch_that_has_lost_an_election_is_no_newer_data() {
+    let cases = [(2, 9, false), (3, 9, true), (2, 7, true)];
+    for (epoch, loaded, lacks_data) in cases {
+        let mut w = World::new(3, &[REPLICA]);
+        w.search.learn(&lineage(&[7, 9]));
+        (w.search.epoch, w.search.last_written, w.own.0) = (Epoch(3), id(7), id(loaded));
+        let mut answer = report(ReplicaRole::Waiting, 8, 90);
+        if let Some(Answer::Position(Some(report))) = &mut answer {
+            (report.earlier, report.epoch) = (vec![id(7)], Epoch(epoch));
+        }
+        w.ask(2000, |_, question| match question {
+            Question::Primary { .. } => Some(Answer::Assigns(None)),
+            _ => answer.clone(),
+        });
+        w.verdict(2000);
+        assert_eq!(w.search.may_lack_data(), lacks_data, "branch of epoch {epoch}, history {loaded} loaded");
+    }
+}
+
 #[test]
 fn replica_with_changes_of_its_own_is_copied_last() {
     let mut w = World::new(0, &[REPLICA, OTHER]);
