@@ -17,18 +17,34 @@ impl Group {
 }
 
 impl Sentinel {
-    /// Lets the current command wait if a primary has not been seen yet. Returns whether it waits.
-    pub(crate) fn awaits_first_look(&mut self, id: SessionId, args: &[Vec<u8>]) -> bool {
-        let session = self.sessions.all.get_mut(&id).filter(|_| self.first_look_until.is_some());
-        session.map(|s| s.waiting = Some((Blocker::FirstLook, args.to_vec()))).is_some()
+    /// Lets the current command wait if the primary of this group, or else of any group, has not been seen yet. Returns
+    /// whether it waits.
+    pub(crate) fn awaits_first_look(&mut self, id: SessionId, group: Option<&str>, args: &[Vec<u8>]) -> bool {
+        let waits = self.lacks_first_look(group);
+        if waits {
+            self.sessions.block(id, Blocker::FirstLook(group.map(str::to_owned)), args);
+        }
+        waits
     }
 
-    /// Executes the commands that wait, once all primaries are seen or the time is over.
+    fn lacks_first_look(&self, group: Option<&str>) -> bool {
+        self.first_look_until.is_some_and(|until| self.now.mono < until)
+            && match group {
+                Some(name) => self.group_named(name).is_some_and(Group::has_unseen_primary),
+                None => self.groups.values().any(|g| g.has_unseen_primary()),
+            }
+    }
+
+    /// Executes the commands whose primaries are seen, or all once the time is over.
     pub(crate) fn check_first_look(&mut self) {
-        let is_over =
-            |until: &mut _| self.now.mono >= *until || !self.groups.values().any(|g| g.has_unseen_primary());
-        if self.first_look_until.take_if(is_over).is_some() {
-            self.resume(&Blocker::FirstLook);
+        if self.first_look_until.is_none() {
+            return;
         }
+        if !self.lacks_first_look(None) {
+            self.first_look_until = None;
+        }
+        self.resume(|sentinel, blocker| {
+            matches!(blocker, Blocker::FirstLook(group) if !sentinel.lacks_first_look(group.as_deref()))
+        });
     }
 }

@@ -62,8 +62,8 @@ pub(crate) enum Blocker {
     Scripts,
     /// Reading or writing the ACL file.
     AclFile,
-    /// The first replies of the primaries after the start.
-    FirstLook,
+    /// The first reply after the start from the primary of this group, or from those of all groups.
+    FirstLook(Option<String>),
 }
 
 /// State of `CLIENT REPLY`.
@@ -111,6 +111,13 @@ impl Sessions {
     pub(crate) fn connected_from(&mut self, local: IpAddr) {
         if self.our_ip.is_none_or(|ip| ip.is_loopback()) {
             self.our_ip = Some(local);
+        }
+    }
+
+    /// Lets the current command of a session wait. Later ones are queued behind it.
+    pub(crate) fn block(&mut self, session: SessionId, blocker: Blocker, args: &[Vec<u8>]) {
+        if let Some(s) = self.all.get_mut(&session) {
+            s.waiting = Some((blocker, args.to_vec()));
         }
     }
 
@@ -204,17 +211,17 @@ impl Sentinel {
     pub(crate) fn resolved(&mut self, host: String, ip: Option<IpAddr>) {
         self.host_found(&host, ip);
         self.names.insert(host.clone(), ip);
-        self.resume(&Blocker::Address(host.clone()));
+        self.resume(|_, blocker| matches!(blocker, Blocker::Address(wanted) if *wanted == host));
         self.names.remove(&host);
     }
 
-    /// Executes the commands that have waited for `blocker` again, and then those after them.
-    fn resume(&mut self, blocker: &Blocker) {
+    /// Executes the commands whose wait is over again, and then those after them.
+    fn resume(&mut self, is_over: impl Fn(&Sentinel, &Blocker) -> bool) {
         let waiting: Vec<SessionId> = self
             .sessions
             .all
             .values()
-            .filter(|s| s.waiting.as_ref().is_some_and(|(wanted, _)| wanted == blocker))
+            .filter(|s| s.waiting.as_ref().is_some_and(|(blocker, _)| is_over(self, blocker)))
             .map(|s| s.id)
             .collect();
         for id in waiting {
@@ -228,9 +235,7 @@ impl Sentinel {
 
     /// Checks the scripts that the current command names; the command waits for the result.
     pub(crate) fn check_scripts(&mut self, id: SessionId, scripts: Vec<String>, args: &[Vec<u8>]) {
-        if let Some(s) = self.sessions.all.get_mut(&id) {
-            s.waiting = Some((Blocker::Scripts, args.to_vec()));
-        }
+        self.sessions.block(id, Blocker::Scripts, args);
         self.out.push(Output::CheckScripts { session: id, scripts });
     }
 
@@ -293,9 +298,7 @@ impl Sentinel {
         if let Some(ip) = self.names.get(host) {
             return Some(*ip);
         }
-        if let Some(s) = self.sessions.all.get_mut(&id) {
-            s.waiting = Some((Blocker::Address(host.to_owned()), args.to_vec()));
-        }
+        self.sessions.block(id, Blocker::Address(host.to_owned()), args);
         self.out.push(Output::Resolve { host: host.to_owned() });
         None
     }

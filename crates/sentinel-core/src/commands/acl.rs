@@ -132,9 +132,7 @@ impl Sentinel {
         if self.globals.acl_file.is_empty() {
             return Err(NO_FILE.into());
         }
-        if let Some(s) = self.sessions.all.get_mut(&call.session) {
-            s.waiting = Some((Blocker::AclFile, call.args.to_vec()));
-        }
+        self.sessions.block(call.session, Blocker::AclFile, call.args);
         self.out.push(request);
         Ok(Done::Later)
     }

@@ -17,7 +17,7 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_masters(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        if self.awaits_first_look(call.session, call.args) {
+        if self.awaits_first_look(call.session, None, call.args) {
             return Ok(Done::Later);
         }
         r.array(self.groups.len());
@@ -28,7 +28,7 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_master(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        if self.awaits_first_look(call.session, call.args) {
+        if self.awaits_first_look(call.session, Some(&call.text(2)), call.args) {
             return Ok(Done::Later);
         }
         let g = self.named(call)?;
@@ -54,7 +54,7 @@ impl Sentinel {
     /// Replies with the address of a primary. Replies with null if this sentinel has been without a majority
     /// for too long, so that another primary may have been elected, or if the address leads to another group's data.
     pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        if self.awaits_first_look(call.session, call.args) {
+        if self.awaits_first_look(call.session, Some(&call.text(2)), call.args) {
             return Ok(Done::Later);
         }
         match self.group_named(&call.text(2)) {

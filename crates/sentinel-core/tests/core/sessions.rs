@@ -17,11 +17,16 @@ struct Rig {
 
 impl Rig {
     fn new(lines: &str) -> Rig {
+        Rig::start(lines).0
+    }
+
+    /// Also returns the first outputs.
+    fn start(lines: &str) -> (Rig, Vec<Output>) {
         let config =
             Config::parse(&format!("sentinel myid {}\n{lines}\n", "a".repeat(40))).expect("a good file");
         let mut rig = Rig { sentinel: Sentinel::new(config, ProcessInfo::default(), NOW, 7), now: NOW };
-        rig.outputs(Input::Tick);
-        rig
+        let outputs = rig.outputs(Input::Tick);
+        (rig, outputs)
     }
 
     fn outputs(&mut self, input: Input) -> Vec<Output> {
@@ -313,15 +318,13 @@ fn renamed_commands_have_only_their_new_names() {
     assert!(rig.send(1, "ROLE").contains("sentinel"));
 }
 
-/// Starts a sentinel with a stored group id, and asks it for the primary. Also returns its first outputs.
+/// Starts a sentinel with the stored ids of two groups, and asks it. Also returns its first outputs.
 fn ask_at_the_start(question: &str) -> (Rig, Vec<Output>) {
-    let (myid, group) = ("a".repeat(40), "b".repeat(40));
-    let text = format!(
-        "sentinel myid {myid}\nsentinel monitor m 127.0.0.1 6379 1\n#tanist identity m {group}:sealed:0.0\n"
-    );
-    let config = Config::parse(&text).expect("a good file");
-    let mut rig = Rig { sentinel: Sentinel::new(config, ProcessInfo::default(), NOW, 7), now: NOW };
-    let outputs = rig.outputs(Input::Tick);
+    let group = |name: &str, port: u16, digit: &str| {
+        let id = digit.repeat(40);
+        format!("sentinel monitor {name} 127.0.0.1 {port} 1\n#tanist identity {name} {id}:sealed:0.0\n")
+    };
+    let (mut rig, outputs) = Rig::start(&(group("m", 6379, "b") + &group("silent", 7000, "c")));
     rig.open(1, LOCAL);
     assert_eq!(rig.send(1, question) + &rig.send(1, "PING"), "", "{question}");
     (rig, outputs)
@@ -338,12 +341,12 @@ fn silent_primary_is_named_half_a_second_after_the_start() {
 }
 
 #[test]
-fn stopped_primary_is_named_at_once_after_the_start() {
+fn stopped_primary_is_named_at_once_although_that_of_another_group_is_silent() {
     let (mut rig, mut outputs) = ask_at_the_start("SENTINEL GET-MASTER-ADDR-BY-NAME m");
     let mut replies = String::new();
     while let Some(output) = outputs.pop() {
         match output {
-            Output::Connect { link, .. } => {
+            Output::Connect { link, port: 6379, .. } => {
                 outputs.extend(rig.outputs(Input::LinkDown { link, why: LinkLoss::Refused }))
             }
             Output::Reply { bytes, .. } => replies += str::from_utf8(&bytes).expect("text"),
