@@ -71,7 +71,8 @@ pub(crate) fn histogram(bytes: &[u8; 1 << 14]) -> [u32; 64] {
             let (min, max) =
                 bytes.iter().fold((63, 0), |(min, max): (u8, u8), byte| (min.min(*byte), max.max(*byte)));
             let mut counts = [0; 64];
-            for value in min..=max.min(63) {
+            // LLVM would widen the variable of the loop to 64 bits, and then compare 4 bytes at a time instead of 32.
+            for value in (min..=max.min(63)).map(std::hint::black_box) {
                 for blocks in bytes.as_chunks::<LANES>().0.chunks(BLOCKS) {
                     let mut lanes = [0u8; LANES];
                     for block in blocks {
