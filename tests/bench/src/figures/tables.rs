@@ -225,7 +225,7 @@ pub(super) static TABLES: &[Table] = &[
             ("instructions-node-set", "`SET` of 50 clients without pipelining", ""),
             ("instructions-group-get", "`GET` of 50 clients in a group, Tanist with quorum commit", ""),
             ("instructions-group-set", "`SET` of 50 clients in a group, Tanist with quorum commit", ""),
-            ("instructions-connect", "A client that connects, sends `PING` and closes", ""),
+            ("instructions-connect", "A connection with one `PING`, of 50 clients at once", ""),
         ],
     },
     Table {
