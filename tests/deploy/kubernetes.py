@@ -206,8 +206,9 @@ runtime_type = "io.containerd.runc.v2"
             self.kubectl("create", "-f", "-", input=json.dumps(volume))
 
     def print_pods(self):
-        """Prints the state of the pods and the ends of their logs."""
-        print(self.kubectl("get", "pods", "--output=wide", check=False))
+        """Prints the state of the pods and their volumes, the warnings of Kubernetes, and the ends of the logs."""
+        print(self.kubectl("get", "pods,persistentvolumeclaims", "--output=wide", check=False))
+        print(self.kubectl("get", "events", "--field-selector=type=Warning", check=False))
         print(self.kubectl("logs", "--selector=app.kubernetes.io/instance", "--all-containers", "--prefix", "--tail=40", check=False))
 
     def kubectl(self, *arguments, **options):
