@@ -13,71 +13,20 @@
 //! The end mark of a snapshot is searched only at the end of each piece: Redis, Valkey and Tanist send nothing after it
 //! before the replica's first acknowledgement.
 
+mod handshake;
 #[cfg(test)]
 mod tests;
 
-use crate::election::Consistency;
-use crate::observer::Observer;
+pub use handshake::Handshake;
+
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
+use handshake::{Expect, handshake_commands};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_protocol::{Removals, SyncRefusal};
-use tanist_rdb::{Codec, Unpacker};
-use tanist_recovery::copy::Preconditions;
-use tanist_resp::encode_command;
-use tanist_text::lossless;
-use tanist_types::{BootCount, Epoch, LogPos, Mono, NodeId, RunId};
-
-/// What a replica sends about itself.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Handshake {
-    /// `masteruser`; empty for the default user.
-    pub user: String,
-    /// `masterauth`; empty for none.
-    pub password: String,
-    /// The port to announce.
-    pub port: u16,
-    /// `replica-announce-ip`, if set.
-    pub announce_ip: Option<String>,
-    /// The Redis-compatible version to announce.
-    pub version: String,
-    /// The group, if any.
-    pub group: Option<String>,
-    /// The id of this node.
-    pub node: NodeId,
-    /// Its current run.
-    pub run: RunId,
-    /// Number of its starts.
-    pub boot: BootCount,
-    /// The promised and the accepted epoch.
-    pub epochs: (Epoch, Epoch),
-    /// The arguments of `PSYNC`.
-    pub request: PsyncRequest,
-    /// The other node is a former replica that sends back what this node lost in a restart.
-    pub restore: bool,
-    /// Its kind, if it only observes the group.
-    pub observer: Option<Observer>,
-    /// It has `replica-priority 0`.
-    pub has_priority_zero: bool,
-    /// The strongest compression that it accepts.
-    pub compression: Option<Codec>,
-    /// What this node requires of the log.
-    pub preconditions: Preconditions,
-    /// How its data relates to its log.
-    pub consistency: Consistency,
-    /// The removals of its group.
-    pub removals: Removals,
-}
-
-impl Handshake {
-    /// Whether a difference may replace a full resync. A request to take over cannot be repeated.
-    pub(crate) fn offers_tail(&self) -> bool {
-        let is_replica =
-            matches!(self.request, PsyncRequest::From { .. }) && !self.restore && self.observer.is_none();
-        is_replica && self.consistency == Consistency::Exact
-    }
-}
+use tanist_protocol::SyncRefusal;
+use tanist_rdb::Unpacker;
+use tanist_types::{Epoch, LogPos, Mono};
 
 /// State of the link, named after the event that it waits for.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -98,23 +47,6 @@ enum State {
     Load,
     /// Log entries.
     Stream,
-}
-
-/// Expected replies, in order.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Expect {
-    Pong,
-    Auth,
-    /// Any reply is accepted: an older primary does not support this option.
-    Any,
-    /// Only Tanist accepts this option, and from 0.3.0 on its reply is more than `OK`.
-    Epochs,
-    /// OB1: a primary that ignored this option would count the observer as a replica.
-    Observer,
-    /// D1: a primary that refused some keys of the tail would leave them out of the difference.
-    Tail,
-    /// The reply to `PSYNC`.
-    Psync,
 }
 
 /// A received item, for the node to handle in order.
@@ -734,30 +666,4 @@ fn hold_back_mark<'b>(keep: usize, held: &mut Vec<u8>, bytes: &'b [u8]) -> [Cow<
     held.extend_from_slice(tail);
     let earlier = held.drain(..held.len().saturating_sub(keep)).collect();
     [Cow::Owned(earlier), Cow::Borrowed(passed)]
-}
-
-/// Encodes the handshake. Returns the expected replies too.
-fn handshake_commands(i: &Handshake) -> (Vec<u8>, VecDeque<Expect>) {
-    let mut out = Vec::new();
-    let mut expected = VecDeque::new();
-    let mut command = |args: &[&[u8]], reply| {
-        encode_command(&mut out, args);
-        expected.push_back(reply);
-    };
-    if i.password.is_empty() {
-        command(&[b"PING"], Expect::Pong);
-    } else if i.user.is_empty() {
-        command(&[b"AUTH", &lossless::bytes(&i.password)], Expect::Auth);
-    } else {
-        command(&[b"AUTH", &lossless::bytes(&i.user), &lossless::bytes(&i.password)], Expect::Auth);
-    }
-    for words in crate::replica_info::replconf_commands(i) {
-        let reply = match words[1].as_str() {
-            Observer::OPTION => Expect::Observer,
-            "tanist-pos" => Expect::Epochs,
-            _ => Expect::Any,
-        };
-        command(&words.iter().map(String::as_bytes).collect::<Vec<_>>(), reply);
-    }
-    (out, expected)
 }

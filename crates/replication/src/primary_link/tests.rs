@@ -1,7 +1,12 @@
 //! Tests of the replica's side with replies of Redis, Valkey and Tanist primaries.
 
 use super::*;
-use tanist_types::{LogPos, ReplId, Rng};
+use crate::election::Consistency;
+use crate::observer::Observer;
+use tanist_protocol::Removals;
+use tanist_rdb::Codec;
+use tanist_recovery::copy::Preconditions;
+use tanist_types::{BootCount, LogPos, NodeId, ReplId, Rng, RunId};
 
 const NOW: Mono = Mono::from_millis(5000);
 
