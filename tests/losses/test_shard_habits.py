@@ -96,3 +96,16 @@ def test_stopped_node_does_not_count_until_the_node_timeout(site, value, spares)
     _await_members(nodes, len(nodes))
     wait("the stored voters", lambda: all("excused" in (node.data / "nodes.conf").read_text() for node in nodes))
     _survives_crash(site, nodes, keys)
+
+
+@pytest.mark.parametrize("size", [4, 6])
+def test_members_are_removed_so_that_a_spare_remains(site, size):
+    lines, nodes = _shard(site, "yes")
+    keys = write(nodes[0], FIRST)
+    for count in range(4, size + 1):
+        nodes.append(site.shard_replica(nodes[0], *lines))
+        _await_members(nodes, 5 if count > 4 else 3)
+    *leaving, spare = nodes
+    site.tanist("cluster", "remove", *leaving, "--cluster", spare, "--yes")
+    assert has(_primary([spare]), keys)
+    site.findings.append("the spare has all keys")

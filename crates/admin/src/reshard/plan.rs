@@ -348,8 +348,7 @@ impl Planner<'_> {
         // Nothing else can be done while a node does not reply, or cannot get in sync.
         let works =
             |site: &Site| replies(site) && !listed(site).is_some_and(|node| self.survey.is_stranded(node));
-        let (mut running, mut silent): (Vec<&Site>, Vec<&Site>) =
-            leaving.iter().partition(|site| works(site));
+        let (running, mut silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| works(site));
         silent.sort_by_key(|site| listed(site).map(|node| self.survey.removal_order(node)));
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
@@ -373,12 +372,6 @@ impl Planner<'_> {
                 )?;
             }
             former.iter().try_for_each(|node| self.require_stored_copy(&shard.nodes, node))?;
-            // In a larger shard, the successor may be no member of quorum commit before replicas have left.
-            let surplus = (shard.nodes.len() + former.len()).saturating_sub(tanist_protocol::MAX_MEMBERS);
-            for early in former.iter().skip(1).take(surplus).filter(|_| loses_primary) {
-                running.retain(|node| *node != early);
-                plan.steps.push(Step::Remove(early.clone()));
-            }
             plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
         }
         shards.retain(|shard| !shard.slots.is_empty());

@@ -5,8 +5,6 @@
 
 use std::cmp::Reverse;
 
-use tanist_protocol::MAX_MEMBERS;
-
 use super::placement::{Shard, Site, best_replica};
 use super::steps::Step;
 
@@ -67,10 +65,6 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
 fn departure(shard: &Shard, stays: &dyn Fn(&Site) -> bool) -> Option<Step> {
     let leaving = shard.nodes.iter().rfind(|node| !stays(node))?;
     match shard.nodes.iter().filter(|node| stays(node)).min_by_key(|node| node.succession()) {
-        // In a larger shard, the successor may be no member of quorum commit before a replica has left.
-        _ if shard.nodes.len() > MAX_MEMBERS && leaving != shard.primary() => {
-            Some(Step::Remove(leaving.clone()))
-        }
         Some(successor) if !stays(shard.primary()) => Some(Step::Promote(successor.clone())),
         _ => Some(Step::Remove(leaving.clone())),
     }
