@@ -1,5 +1,9 @@
 """A node without the data of its group looks like the founder of that group."""
 
+import time
+
+import pytest
+
 from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, await_discovery, begin_quorum_commit
@@ -105,3 +109,57 @@ def test_primary_with_a_read_only_directory_restarts(site):
     assert not list(a.data.glob("*.state"))
     a.start()
     recoverable(nodes, [], early, later)
+
+
+def _group_with_auto(site):
+    nodes, sentinels, early = site.group("quorum-commit auto")
+    for node in nodes:
+        node.await_field("tanist_quorum_members", 3)
+    return nodes, sentinels, early
+
+
+@pytest.mark.parametrize("pause", [0, 2])
+def test_wiped_primary_with_auto_acknowledges_no_write(site, pause):
+    (a, b, c), sentinels, early = _group_with_auto(site)
+    a.wipe()
+    time.sleep(pause)
+    a.start()
+    assert not offer([a], "stray")
+    prevented([a, b, c], sentinels, early)
+
+
+def test_members_stop_a_wiped_primary_without_their_sentinels(site):
+    (a, b, c), sentinels, early = _group_with_auto(site)
+    crash(*sentinels)
+    a.wipe()
+    a.start()
+    assert not offer([a], "stray")
+    start(*sentinels)
+    prevented([a, b, c], sentinels, early)
+
+
+def test_wiped_only_member_waits_for_an_operator(site):
+    (a, b, c), sentinels, early = _group_with_auto(site)
+    for count, node in ((2, c), (1, b)):
+        node.shut_down()
+        a.await_field("tanist_quorum_members", count)
+    a.wipe()
+    a.start()
+    assert not offer([a], "stray")
+    assert "ACCEPT-LOSS" in site.tanist("status", "--sentinel", sentinels[0], status=1)
+    start(b, c)
+    wait("the return of the replicas", lambda: "s_down" not in str(sentinels[0].call("SENTINEL", "REPLICAS", "mymaster")))
+    sentinels[0].order("SENTINEL FAILOVER mymaster ACCEPT-LOSS")
+    prevented([a, b, c], sentinels, early)
+
+
+def test_group_with_auto_begins_again_when_all_nodes_are_wiped(site):
+    nodes, sentinels, _ = _group_with_auto(site)
+    for node in nodes:
+        node.wipe()
+    nodes[0].start()
+    assert not offer(nodes[:1], "stray")
+    start(*nodes[1:])
+    primary = agree(nodes, sentinels)
+    primary.await_field("tanist_quorum_members", 3)
+    prevented(nodes, sentinels, write(primary, "later", nodes))

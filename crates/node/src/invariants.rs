@@ -25,7 +25,7 @@ impl Node {
             _ => false,
         };
         let is_primary = !self.is_replica();
-        let has_settings = repl.settings.wants_quorum == self.config.quorum_commit.is_required()
+        let has_settings = repl.settings.quorum_commit == self.config.quorum_commit
             && repl.settings.syncs_always == (self.config.appendfsync == AppendFsync::Always);
         let invariants = [
             (role_is_elected, "the role is the one of the election state"),

@@ -81,6 +81,15 @@ pub const fn members_among(nodes: usize) -> usize {
     }
 }
 
+/// Returns whether a further node would be a spare beside so many members.
+#[must_use]
+pub const fn is_full_list(members: usize) -> bool {
+    members_among(members + 1) <= members
+}
+
+/// Maximum pause of a sentinel between two attempts to connect to a node.
+pub const MAX_RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
+
 /// Maximum length in bytes of the name of a group.
 pub const MAX_GROUP_NAME: usize = 255;
 

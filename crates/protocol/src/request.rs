@@ -19,7 +19,8 @@ pub enum Request {
     Policy(String, PickPolicy),
     /// `SEAL <group-id>`: all nodes of the group have this id.
     Seal(GroupId),
-    /// `IDLE`: a sentinel that waits for absent nodes keeps a restarted one idle until the election (ID7, ID8).
+    /// `IDLE`: a sentinel that waits for absent nodes keeps a restarted one idle until the election (ID7, ID8). It also stops a
+    /// node of its group that has lost its files from serving as a new primary (MB10).
     Idle,
     /// `LOCATE <host> <ip>`: the sentinel reaches the primary with this name at this address.
     Locate(String, IpAddr),

@@ -141,9 +141,7 @@ impl NodeStatus {
     /// find it unfit.
     #[must_use]
     pub fn is_needed_as_member(&self) -> bool {
-        let has_room = |list: &Vec<NodeId>| {
-            !list.contains(&self.node_id) && crate::members_among(list.len() + 1) > list.len()
-        };
+        let has_room = |list: &Vec<NodeId>| !list.contains(&self.node_id) && !crate::is_full_list(list.len());
         self.auto.is_none() && self.members.as_ref().is_some_and(has_room)
     }
 

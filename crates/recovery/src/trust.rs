@@ -9,6 +9,12 @@ pub fn has_data_of_group(node: &NodeStatus) -> bool {
     !node.standing.is_blank()
 }
 
+/// MB10: returns whether a node with `auto` is a primary only because it has started like a new server.
+#[must_use]
+pub fn may_be_wiped_member(node: &NodeStatus) -> bool {
+    node.role == NodeRole::Primary && node.standing.is_blank() && node.auto.is_some() && !node.quorum_commit
+}
+
 /// B6: returns whether an operator has restored a backup on a node, which now waits for its election.
 #[must_use]
 pub fn awaits_election_after_restore(node: &NodeStatus) -> bool {

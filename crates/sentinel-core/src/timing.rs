@@ -1,6 +1,7 @@
 //! Periods, timeouts and limits.
 
 use std::time::Duration;
+use tanist_protocol::MAX_RECONNECT_PAUSE;
 
 const fn ms(n: u64) -> Duration {
     Duration::from_millis(n)
@@ -176,7 +177,7 @@ pub(crate) const CUT_OFF_TIMEOUT: Duration = ms(1_250);
 /// Time after the last reply of those sentinels within which a primary that is cut off too has reported that.
 pub(crate) const ISOLATION_REPORT_TIMEOUT: Duration = ms(4_000);
 /// Delays before the attempts to open a link.
-pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
+pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), MAX_RECONNECT_PAUSE];
 /// A connection that ends sooner does not show that the instance works.
 pub(crate) const BRIEF_CONNECTION: Duration = ms(100);
 /// So many connections in a row must end without a reply before a primary is suspected to be gone.

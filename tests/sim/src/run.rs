@@ -501,7 +501,7 @@ impl World {
 
     /// MB1: returns how many of all nodes count for quorum commit.
     fn members_of_all(&self) -> usize {
-        if self.plan.nodes == 4 { 3 } else { self.plan.nodes }
+        tanist_protocol::members_among(self.plan.nodes)
     }
 
     /// Whether all nodes of a node's group have the same log position.

@@ -21,7 +21,7 @@ use tanist_config::choice::QuorumCommit;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
 use tanist_observation::{Absence, Cause, Info};
 use tanist_protocol::report::FailoverInfo;
-use tanist_protocol::{NodeStatus, members_among};
+use tanist_protocol::{NodeStatus, is_full_list};
 
 use crate::{Invocation, Survey};
 
@@ -380,9 +380,8 @@ impl Node {
 
     /// Whether it is in sync, and does not count for quorum commit because a list of three or five is full.
     pub(crate) fn is_spare(&self) -> bool {
-        let is_full = |members: usize| members_among(members + 1) == members;
         self.sync_problem == Some(SyncProblem::Outsider)
-            && self.info().and_then(|info| info.quorum_size).is_some_and(is_full)
+            && self.info().and_then(|info| info.quorum_size).is_some_and(is_full_list)
     }
 
     /// Whether it has `quorum-commit yes`, or `auto` with a list of members.

@@ -70,8 +70,7 @@ impl Candidates {
             let listed = || copies.last_address(members.iter().find(|member| member.id == id)?).cloned();
             let candidacy = link.and_then(|link| self.candidacy(link));
             self.farewells.extend(candidacy.filter(|it| it.is_leaving).map(|it| (id, it)));
-            let counts_disk = |link: &&ReplicaLink| copies.syncs || link.acked().counted.is_some();
-            let syncs = link.filter(counts_disk).and_then(|link| link.syncs).zip(own_syncs);
+            let syncs = link.filter(|_| copies.counts_disk_of(id)).and_then(|link| link.syncs).zip(own_syncs);
             Node {
                 id,
                 address: copies.address_of(id).or_else(listed),
@@ -126,6 +125,11 @@ impl Candidates {
 }
 
 impl Copies<'_> {
+    /// Returns whether an entry counts for a replica only when its disk has it.
+    pub(super) fn counts_disk_of(&self, node: NodeId) -> bool {
+        self.syncs || self.link_to(node).is_some_and(|link| link.acked().counted.is_some())
+    }
+
     /// Returns whether another node has connected from the address of a link since its last message.
     fn is_followed_at_address(&self, link: &ReplicaLink) -> bool {
         self.replicas.online().any(|(_, other)| {

@@ -114,9 +114,7 @@ impl InSync {
 
     /// PA5: whether writes would be much slower with this replica than without it.
     pub(super) fn is_slow(&self, node: NodeId, copies: Copies<'_>) -> bool {
-        let counts_disk =
-            || copies.syncs || copies.link_to(node).is_some_and(|link| link.acked().counted.is_some());
-        self.slow_disks.contains(&node) && counts_disk()
+        self.slow_disks.contains(&node) && copies.counts_disk_of(node)
             || self.transit.is_some_and(|(id, transit)| id == node && transit.is_thin)
     }
 

@@ -56,7 +56,7 @@ struct Round {
     is_late: bool,
 }
 
-/// What a primary has of a connected replica.
+/// The primary's record of a connected replica.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arrival {
     pub(super) received: LogPos,

@@ -540,7 +540,9 @@ impl Node {
     pub(super) fn holds_reads(&self) -> bool {
         // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
         let reads_need_log = !self.is_replica() && self.repl.needs_confirmation(&self.log);
-        reads_need_log && self.is_log_frozen() || self.config_changes.drains_until().is_some()
+        reads_need_log && self.is_log_frozen()
+            || self.config_changes.drains_until().is_some()
+            || self.repl.role.awaits_former_group()
     }
 
     /// Whether the command must wait until the new primary is known. In the last step of a `FAILOVER` these
@@ -604,6 +606,7 @@ impl Node {
             || self.log.file.would_mislead_start()
             || self.log.holds_writes()
             || self.repl.awaits_copies()
+            || self.repl.role.awaits_former_group()
             || self.is_log_frozen()
             || self.commit.room() != Room::Free
             || self.repl.replicas.throttle.is_closed()

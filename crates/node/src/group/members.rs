@@ -137,8 +137,7 @@ impl Node {
 
     fn adopt_setting(&mut self, setting: QuorumCommit) {
         self.config.quorum_commit = setting;
-        self.repl.settings.wants_quorum = setting.is_required();
-        self.repl.settings.is_auto = setting == QuorumCommit::Auto;
+        self.repl.settings.quorum_commit = setting;
     }
 
     /// Turns `quorum-commit-forming` off once no node can commit an entry alone, or if this node is in a group that is not

@@ -250,6 +250,7 @@ impl Node {
         if self.repl.role.primary_mut().is_some_and(|primary| primary.pops.end_due_wait(now.mono)) {
             outs.release_paused();
         }
+        self.end_due_wait_for_group(now, outs);
         self.repl.last_primary.end_due_wait(now.mono);
         if self.repl.role.awaits_primary().is_some_and(|until| until <= now.mono) {
             self.stop_awaiting_primary(now, outs);

@@ -35,7 +35,7 @@ impl Repl {
     /// knows no members. It may have lost its files.
     pub(crate) fn awaits_group(&self, log: &Log) -> bool {
         let stored = || self.election.durable().members();
-        self.settings.wants_quorum
+        self.settings.quorum_commit.is_required()
             && self.copy.founding != Founding::Permitted
             && log.members().or_else(stored).is_none()
     }
@@ -85,7 +85,9 @@ impl Repl {
 
     /// Whether this node is a primary that has witnesses, or wants some.
     pub(crate) fn seeks_witnesses(&self, log: &Log, commit: &Commit) -> bool {
-        commit.quorum.seeks_witnesses() && !self.is_replica() && (log.has_members() || self.settings.is_auto)
+        commit.quorum.seeks_witnesses()
+            && !self.is_replica()
+            && (log.has_members() || self.settings.is_auto())
     }
 
     /// Records that the log has other members now. A member must not become the primary by itself after a restart.
@@ -152,7 +154,7 @@ impl Repl {
                 had_files: list.had_files(),
                 nodes: list.nodes().iter().map(|member| member.id).collect(),
             }),
-            None => self.settings.is_auto.then(AutoMembers::default),
+            None => self.settings.is_auto().then(AutoMembers::default),
         }
     }
 
@@ -216,7 +218,7 @@ impl Repl {
         let stored = self.election.durable();
         let continues = stored.log.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
         let has_ended = continues && stored.log.end > log.end() && stored.members().is_none();
-        if has_ended && log.has_members() && !self.settings.wants_quorum {
+        if has_ended && log.has_members() && !self.settings.quorum_commit.is_required() {
             log.lineage.set_members(None);
             self.adopt_loaded_log(log, config, rng);
         }

@@ -72,7 +72,7 @@ pub(crate) use moved::is_notice;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use pops::takes_job;
 pub(crate) use reads::Reads;
-pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
+pub(crate) use role::{Hold, Newcomer, Primary, Recovering, Replica, Role};
 pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
 pub(crate) use sync::{Dataset, Extent, FullSync, LoadPlan, SyncStart};
@@ -137,10 +137,7 @@ pub(crate) enum ShardRecord {
 /// The settings that are needed where the configuration is not at hand.
 #[derive(Debug)]
 pub(crate) struct Settings {
-    /// `quorum-commit yes`
-    pub(crate) wants_quorum: bool,
-    /// `quorum-commit auto`
-    pub(crate) is_auto: bool,
+    pub(crate) quorum_commit: QuorumCommit,
     /// Its `is_declared` is the value of the start or of `CONFIG SET`, and not one that the node has adopted from its group.
     pub(crate) candidacy: Candidacy,
     replica_reads: ReplicaReads,
@@ -155,6 +152,12 @@ pub(crate) struct Settings {
     pub(crate) standby_of: Option<Address>,
     /// OB4: the configuration was still that of a standby, although the node is promoted.
     pub(crate) has_outdated_directives: bool,
+}
+
+impl Settings {
+    fn is_auto(&self) -> bool {
+        self.quorum_commit == QuorumCommit::Auto
+    }
 }
 
 /// The line `replicaof no one` in the configuration of this start.
@@ -243,8 +246,7 @@ impl Repl {
             shard: ShardRecord::Stored,
             unread_since: None,
             settings: Settings {
-                wants_quorum: config.quorum_commit.is_required(),
-                is_auto: config.quorum_commit == QuorumCommit::Auto,
+                quorum_commit: config.quorum_commit,
                 candidacy: departure::configured_candidacy(config),
                 replica_reads: config.replica_reads,
                 is_in_cluster: config.cluster_enabled,
@@ -273,8 +275,7 @@ impl Repl {
         if let Some(primary) = self.role.primary_mut() {
             primary.handover.configure(config);
         }
-        self.settings.wants_quorum = config.quorum_commit.is_required();
-        self.settings.is_auto = config.quorum_commit == QuorumCommit::Auto;
+        self.settings.quorum_commit = config.quorum_commit;
         self.settings.candidacy = Candidacy {
             is_declared: self.settings.candidacy.is_declared,
             ..departure::configured_candidacy(config)

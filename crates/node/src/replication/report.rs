@@ -164,8 +164,8 @@ impl Repl {
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);
         self.replicas.throttle.info(now.mono, &mut line);
-        if !self.is_replica() && (self.settings.is_auto || log.has_members()) {
-            line("tanist_quorum_auto", &u8::from(self.settings.is_auto));
+        if !self.is_replica() && (self.settings.is_auto() || log.has_members()) {
+            line("tanist_quorum_auto", &u8::from(self.settings.is_auto()));
             commit.quorum.changed.iter().for_each(|change| line("tanist_quorum_changed", change));
             if let Some(why) = commit.quorum.kept {
                 line(
@@ -318,7 +318,7 @@ impl Repl {
             online,
             is_isolated,
             members: (
-                self.settings.is_auto,
+                self.settings.is_auto(),
                 log.members().filter(|_| !log.is_starting).map(Members::version),
             ),
             requests_handover,

@@ -57,6 +57,24 @@ pub(crate) struct Primary {
     pub(crate) logged_nodes: Option<NodeList>,
     /// While commands wait for the majority: the time from which `quorum-commit-wait` counts.
     pub(crate) clients_wait_since: Option<Mono>,
+    pub(crate) newcomer: Newcomer,
+}
+
+/// MB10: whether a primary has its role only because it has started without any file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Newcomer {
+    #[default]
+    No,
+    /// Commands for data wait until this time.
+    Waiting(Mono),
+    /// No group has appeared in that time, but one still may.
+    Serving,
+}
+
+impl Newcomer {
+    pub(crate) fn deadline(self) -> Option<Mono> {
+        if let Newcomer::Waiting(until) = self { Some(until) } else { None }
+    }
 }
 
 /// Writes are held until a time, or until they are resumed.
@@ -168,6 +186,12 @@ impl Role {
         self.primary().is_some_and(|primary| primary.hold.is_some() || primary.failover.is_some())
     }
 
+    /// MB10: returns whether commands for data wait for a group that may have had a node at this address.
+    #[inline]
+    pub(crate) fn awaits_former_group(&self) -> bool {
+        self.primary().is_some_and(|primary| primary.newcomer.deadline().is_some())
+    }
+
     /// Returns when the next timeout of this role ends, apart from those of the link to the primary.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let deadlines = match self {
@@ -181,7 +205,7 @@ impl Role {
                 own.failover.as_ref().and_then(|failover| failover.until),
             ],
         };
-        let pops = self.primary().and_then(|primary| primary.pops.deadline());
-        deadlines.into_iter().flatten().chain(pops).min()
+        let waits = self.primary().into_iter().flat_map(|own| [own.pops.deadline(), own.newcomer.deadline()]);
+        deadlines.into_iter().chain(waits).flatten().min()
     }
 }

@@ -11,7 +11,7 @@ use tanist_types::Mono;
 /// Minimum time between two log messages.
 const WARNING_PERIOD: Duration = Duration::from_secs(60);
 
-/// What writers are slowed down for.
+/// The reason why writers are slowed down.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Cause {
     /// A replica that lags.
@@ -59,7 +59,7 @@ impl Throttle {
         self.since.is_some()
     }
 
-    /// What limits it.
+    /// Returns why writers are slowed down, if they are.
     pub(super) fn cause(&self) -> Option<Cause> {
         self.since.map(|(_, cause)| cause)
     }

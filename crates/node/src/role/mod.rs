@@ -1,6 +1,6 @@
 //! Changes of this node's role. The election state decides about each one, and [`Node::change_role`] carries it out.
 //!
-//! - `start`: the role after a start; `search`: the search for one after a restart.
+//! - `start`: the role after a start; `search`: the search for one after a restart; `newcomer`: a start without any file.
 //! - `detach`: `REPLICAOF` with quorum commit; `failover`: `FAILOVER`; `restore`: `TANIST RESTORE`; `clients`: the clients of a former role.
 //! - `shard`: the role of a node in a cluster; `standby`: that of an observer.
 //!
@@ -9,6 +9,7 @@
 mod clients;
 mod detach;
 mod failover;
+mod newcomer;
 mod restore;
 mod search;
 mod shard;

@@ -6,6 +6,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Membership, NoOneLine, Repl, Source};
 use std::time::Duration;
+use tanist_config::choice::QuorumCommit;
 use tanist_recovery::Reason;
 use tanist_recovery::start::{
     Config, Declaration, Facts, Repair, Role, StoredShard, check_restore, may_start, start,
@@ -79,7 +80,8 @@ impl Node {
         }
         self.adopt_stored_setting();
         // A standalone node takes part in no election.
-        let level = if start.role == Role::Standalone { LogLevel::Verbose } else { LogLevel::Notice };
+        let is_standalone = matches!(start.role, Role::Standalone | Role::Newcomer);
+        let level = if is_standalone { LogLevel::Verbose } else { LogLevel::Notice };
         for repair in start.repairs {
             log_reason(repair, level, outs);
             self.repair(repair, outs);
@@ -123,7 +125,8 @@ impl Node {
             is_declared_primary: self.is_declared_primary(),
             is_standby: self.config.replica_observer,
             is_cluster: self.config.cluster_enabled,
-            has_quorum_commit: self.repl.settings.wants_quorum,
+            has_quorum_commit: self.config.quorum_commit.is_required(),
+            is_auto: self.config.quorum_commit == QuorumCommit::Auto,
             never_times_out: self.config.primary_resume_timeout == 0,
         }
     }
@@ -147,7 +150,10 @@ impl Node {
 
     fn take_first_role(&mut self, role: Role, now: Now, outs: &mut Outputs) {
         match role {
-            Role::Standalone => {
+            Role::Standalone | Role::Newcomer => {
+                if role == Role::Newcomer {
+                    self.await_former_group(now);
+                }
                 self.repl.copy.note_current();
                 self.repl.mark_loaded_snapshot(&mut self.log);
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);

@@ -26,7 +26,7 @@ pub struct QuorumStatus {
     changed: String,
     /// Why the list is incomplete, with the remedy; empty if it is complete.
     kept: String,
-    /// What writes wait for: `members`, `disk`, `majority`, `replica`, `resync`, or empty.
+    /// The reason why writes wait: `members`, `disk`, `majority`, `replica`, `resync`, or empty.
     waits_for: String,
 }
 

@@ -42,7 +42,7 @@ pub(super) fn most_data<'a>(e: &Election<'a>, obstacle: Obstacle) -> Result<Pick
 }
 
 /// MB7: returns whether a group with `auto` could recover nothing by waiting. Its last primary and all members have replied, and some
-/// have lost their votes. The nodes of a cache may also be back under new ids.
+/// have lost their votes. All nodes may also be back without data, and under new ids.
 ///
 /// All nodes have `appendfsync everysec`, and the power fails. Each may have lost a second of writes, and always will have.
 ///
@@ -62,9 +62,10 @@ fn all_members_are_back(e: &Election<'_>) -> bool {
         |all: &Vec<&NodeStatus>| !latest.had_files || e.is_complete() || all.iter().any(has_data);
     let has_lost_votes =
         members.filter(has_best_files).is_some_and(|all| all.iter().any(|status| !status.voting));
-    let is_whole_cache = e.is_complete() && e.candidates.iter().all(|c| c.status.is_volatile);
+    let has_nothing = |s: &NodeStatus| s.is_volatile || s.standing.is_blank() && !s.quorum_commit;
+    let are_all_empty = e.is_complete() && e.candidates.iter().all(|c| has_nothing(c.status));
     let has_restarted = !primary.voting || primary.standing.is_blank();
-    (has_lost_votes || is_whole_cache && has_restarted) && !is_given_up && e.policy.cause != Cause::Switchover
+    (has_lost_votes || are_all_empty && has_restarted) && !is_given_up && e.policy.cause != Cause::Switchover
 }
 
 /// B7: a blank node is not promoted while another one has had data of the group that its log does not show.

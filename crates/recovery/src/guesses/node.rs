@@ -5,8 +5,7 @@ use crate::start::{Files, Shard};
 
 /// Returns whether a node starts with the files of a primary of a Redis cluster. Redis would continue as the primary too.
 pub(crate) fn was_primary_in_redis(shard: &Shard, files: Files) -> bool {
-    let has_files = !matches!(files, Files::NotConfigured | Files::NotSavedYet | Files::Missing);
-    shard.is_from_redis && shard.is_primary && !shard.has_had_role && has_files
+    shard.is_from_redis && shard.is_primary && !shard.has_had_role && !files.are_absent()
 }
 
 /// R8: decides whether a replica may take a log that does not come from Tanist. Such a server is no member, no node of a shard,

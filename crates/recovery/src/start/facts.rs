@@ -90,6 +90,8 @@ pub struct Config {
     pub is_cluster: bool,
     /// `quorum-commit yes`
     pub has_quorum_commit: bool,
+    /// `quorum-commit auto`
+    pub is_auto: bool,
     /// `primary-resume-timeout 0`
     pub never_times_out: bool,
 }
@@ -164,6 +166,14 @@ pub enum Files {
     Replaced,
     /// Those of a member of quorum commit, without its state file. This is a result, and never a fact.
     WithoutState,
+}
+
+impl Files {
+    /// Returns whether the node has loaded no file.
+    #[must_use]
+    pub fn are_absent(self) -> bool {
+        matches!(self, Files::NotConfigured | Files::NotSavedYet | Files::Missing)
+    }
 }
 
 /// How a list of the members of quorum commit has this node.

@@ -12,6 +12,8 @@ use tanist_types::{Epoch, LogPos};
 pub enum Role {
     /// It stays a primary without other nodes.
     Standalone,
+    /// MB10: it stays a primary too, but commands for data first wait briefly, and it becomes idle if a group expects it.
+    Newcomer,
     /// It becomes the primary, and its data replaces that of its group.
     Restore,
     /// It becomes the primary with a backup, unless its sentinels have elected another one since.
@@ -54,6 +56,8 @@ reasons! {
         ElectedPrimary: "this node was a replica, so it follows its last primary, which its configuration does not name",
         ConfiguredPrimary: "the configuration names a primary, so this node follows it",
         OutdatedConfiguration: "the primary in the configuration may have been replaced, so this node asks the other nodes first",
+        NoFiles: "this node has no files, so it waits briefly for a group that expects a node at its address, and then is a \
+            primary",
         NoDependents: "no other node relies on this one, so it starts as a primary",
         UnsharedShard: "no other node has been in this shard, so this node is its primary",
         ReplacedSnapshot: "the snapshot file is not the one that this node saved: it serves that data as the primary, and \
@@ -79,6 +83,7 @@ const RULES: &[fn(&Facts) -> Option<Choice>] = &[
     follow_stored_primary,
     doubt_configured_primary,
     follow_configured_primary,
+    await_former_group,
     stay_standalone,
     lead_unshared_shard,
     serve_replaced_snapshot,
@@ -208,6 +213,13 @@ fn doubt_configured_primary(facts: &Facts) -> Option<Choice> {
 /// Nothing contradicts the operator's choice.
 fn follow_configured_primary(facts: &Facts) -> Option<Choice> {
     Some((Role::FollowConfigured(facts.config.primary.clone()?), Why::ConfiguredPrimary))
+}
+
+/// MB10: a member loses its disk, and its configuration names no primary. Clients at its address would write to an empty node,
+/// which the group then takes back. In a cluster, it would have no slots.
+fn await_former_group(facts: &Facts) -> Option<Choice> {
+    let is_new = facts.is_primary && facts.log.files.are_absent();
+    (is_new && facts.config.is_auto && !facts.config.is_cluster).then_some((Role::Newcomer, Why::NoFiles))
 }
 
 /// No other node has data that this one could lack.

@@ -109,6 +109,7 @@ fn set_config(config: &mut Config, name: &str, value: &str) {
         "replicaof" => config.primary = Some(at(value)),
         "observer" => config.is_standby = true,
         "quorum-commit" => config.has_quorum_commit = true,
+        "auto" => config.is_auto = true,
         "no-timeout" => config.never_times_out = true,
         _ => panic!("unknown word {name}"),
     }

@@ -42,7 +42,7 @@ pub(crate) enum Kind {
     Planned(Order),
     /// The same, but the primary requested it.
     Handover,
-    /// The same, but the disk of the primary has failed or is slow.
+    /// A switchover, because the disk of the primary has failed or is slow.
     DiskFailure,
     /// An operator requested it without waiting for the primary.
     Forced,

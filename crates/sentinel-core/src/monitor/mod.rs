@@ -16,6 +16,7 @@ mod real_primary;
 mod repair;
 mod restores;
 mod scope;
+mod wiped;
 
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
@@ -370,6 +371,7 @@ impl Sentinel {
         self.check_replaced_primary(g);
         self.check_forks(g, ix);
         self.await_absent_nodes(g, ix);
+        self.stop_wiped_primary(g, ix);
         if role == NodeRole::Primary {
             self.report_as_witness(g, ix, false);
         }

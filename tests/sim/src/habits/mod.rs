@@ -2,6 +2,7 @@
 //!
 //! - W61: writes return after each step, unless faults have added up to one of the three outages.
 //! - W62: the list then has the running nodes that should count, and the group survives the loss of its primary.
+//! - W63: a member that returns without any file acknowledges no write before it has joined its group.
 //!
 //! `operator` has the habits, and `steps` what they are made of.
 
@@ -22,7 +23,7 @@ const HOSTS: usize = 9;
 /// Number of habits in a run.
 const HABITS: usize = 2;
 
-/// What the operator has done.
+/// The state of the operator's work.
 #[derive(Debug, Default)]
 pub(crate) struct Habits {
     /// The hosts without a node, the one that was stopped first at the front.
@@ -104,7 +105,7 @@ impl World {
     /// W62: waits until all running nodes have the list that should follow from them.
     fn await_members(&mut self) -> Result<(), Failure> {
         let fit = Vec::from_iter(self.running().into_iter().filter(|id| !self.habits.unfit.contains(id)));
-        let size = if fit.len() == 4 { 3 } else { fit.len() };
+        let size = tanist_protocol::members_among(fit.len());
         let is_right = |w: &World, list: &Members| {
             let counts =
                 |id: &&HostId| w.node(**id).is_some_and(|node| list.contains(node.quorum_status().node));

@@ -16,8 +16,12 @@ const GUEST: &str = "quorum-commit no";
 
 /// Returns the habits that must work with a plan. Only the last one of a run may lose writes.
 pub(super) fn habits(plan: &Plan, is_last: bool) -> Vec<Habit> {
-    let mut all: Vec<Habit> =
-        vec![("a copy", copy), ("new addresses", replace_all), ("read replicas", read_replicas)];
+    let mut all: Vec<Habit> = vec![
+        ("a copy", copy),
+        ("new addresses", replace_all),
+        ("read replicas", read_replicas),
+        ("a new disk", replace_disk),
+    ];
     if plan.settings.is_auto {
         all.extend::<[Habit; 5]>([
             ("shrinking", shrink),
@@ -81,6 +85,30 @@ fn read_replicas(w: &mut World) -> Result<(), Failure> {
     let exit = w.any_exit();
     w.stop(&readers, exit)?;
     w.await_writes_after("the end of the read replicas")
+}
+
+/// The primary returns without any file and without `replicaof`, and a client writes to its address.
+fn replace_disk(w: &mut World) -> Result<(), Failure> {
+    let Some(id) = w.primary() else { return Ok(()) };
+    // Without the other members, no failover takes its role.
+    if w.habits.has_faults {
+        for other in w.running().into_iter().filter(|other| *other != id) {
+            w.cut_from_all(other);
+        }
+    }
+    w.kept_down.insert(id);
+    w.end(id, StopKind::Wipe);
+    let pause = ms(w.fault_rng.below(3_000));
+    let pause = *choose(&mut w.fault_rng, &[ms(1), pause, pause]);
+    w.run_for(pause)?;
+    w.start_without_files(id, &["replicaof no one"]);
+    for _ in 0..100 {
+        w.run_for(ms(20))?;
+        if w.list_of(id).is_none() && w.accepts_write(id) {
+            return Err(Failure { what: format!("W63: {id} has acknowledged a write outside of its group") });
+        }
+    }
+    w.await_writes_after("the return of an empty node")
 }
 
 fn shrink(w: &mut World) -> Result<(), Failure> {

@@ -33,14 +33,30 @@ impl World {
         let id = self.habits.free.pop_front().expect("at most five nodes run");
         let primary = self.latest_primary().or(self.primary()).unwrap_or(HostId::node(0));
         let follow = format!("replicaof {} {NODE_PORT}", primary.address());
+        self.start_without_files(id, &[directives, &[&follow]].concat());
+        id
+    }
+
+    pub(super) fn start_without_files(&mut self, id: HostId, directives: &[&str]) {
         if let Some(host) = self.hosts.get_mut(id) {
             host.disk.delete(|_| true);
-            host.disk.directives = directives.iter().map(|line| (*line).to_owned()).chain([follow]).collect();
+            host.disk.directives = directives.iter().map(|line| (*line).to_owned()).collect();
         }
         self.watch.wiped(id);
         self.kept_down.remove(&id);
         self.start(id);
-        id
+    }
+
+    /// Returns whether a node replies `OK` to a write at once.
+    pub(super) fn accepts_write(&mut self, id: HostId) -> bool {
+        let Some(host) = self.hosts.get_mut(id) else { return false };
+        let (now, Some(Process::Node(node))) = (host.clock.read(self.now), &mut host.process) else {
+            return false;
+        };
+        let Some(session) = node.open_session(now) else { return false };
+        let reply = node.answer(now, session, b"SET stray 1\r\n");
+        node.close_session(now, session);
+        reply == b"+OK\r\n"
     }
 
     pub(super) fn any_exit(&mut self) -> Exit {

@@ -320,6 +320,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Replconf::Stored => {
             if info.preconditions.group_of.len() > 1 && !has_log_of_group(ctx.node.repl.election.standing()) {
                 ctx.node.repl.copy.founding = Founding::Sought;
+                ctx.node.yield_to_former_group(ctx.session.id, ctx.now, ctx.outs);
             }
             ctx.node.repl.note_connecting_partner(link);
             // The replica must tell this log from that of an earlier version, which accepts any reply here.

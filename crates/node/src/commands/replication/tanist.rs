@@ -187,6 +187,7 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Request::Seal(group) if ctx.node.repl.election.seal(group) => ctx.reply().ok(),
         Request::Seal(_) => return Err(Error::fixed("ERR this node has another group id")),
         Request::Idle => {
+            ctx.node.yield_to_former_group(ctx.session.id, ctx.now, ctx.outs);
             ctx.node.repl.stay_idle(&ctx.node.log, ctx.now.mono);
             ctx.reply().ok();
         }

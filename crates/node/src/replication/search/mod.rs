@@ -305,6 +305,10 @@ impl Repl {
             _ if self.stored_shard().is_some() => {
                 "Start the other nodes of its shard. To restore a backup, see 'tanist restore --help'."
             }
+            // It may have no data, and then `TANIST RESTORE` would empty its group.
+            membership if membership == Membership::Unknown || self.is_sought(log) => {
+                "To restore a backup, see 'tanist restore --help'."
+            }
             Membership::None if has_outdated_files(self.election.standing()) => {
                 "Its files are outdated or damaged, so others may have more. Start the other nodes, or make it the primary with \
                  the data it has now by 'REPLICAOF NO ONE'."
@@ -313,8 +317,6 @@ impl Repl {
                 "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
                  restore --help'."
             }
-            // It may have no data, and then `TANIST RESTORE` would empty its group.
-            Membership::Unknown => "To restore a backup, see 'tanist restore --help'.",
             Membership::Member if self.restore.files == Files::Complete && self.election.may_resume() => {
                 "If it has no sentinels, 'REPLICAOF NO ONE' lets it resume as the primary. To restore a backup, see \
                  'tanist restore --help'."

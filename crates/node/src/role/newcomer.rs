@@ -1,0 +1,54 @@
+//! MB10: a node with `quorum-commit auto` that starts without any file, and so may be a member that has lost its disk.
+//!
+//! It looks like a new server, which must work without a group. If it acknowledged writes at once, clients at its address would
+//! lose them when the group takes it back. So its first commands wait until sentinels would have reached it.
+
+use super::NewRole;
+use crate::clients::session::SessionId;
+use crate::node::Node;
+use crate::output::{LogLevel, Outputs};
+use crate::replication::{Founding, Newcomer};
+use std::time::Duration;
+use tanist_protocol::MAX_RECONNECT_PAUSE;
+use tanist_recovery::start::standing::has_log_of_group;
+use tanist_types::Now;
+
+/// Time for which commands for data wait: until a sentinel has connected, and has had a few round trips.
+const CONTACT_TIME: Duration = MAX_RECONNECT_PAUSE.saturating_add(Duration::from_millis(250));
+
+impl Node {
+    /// Begins the wait, at the start of the process.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(super) fn await_former_group(&mut self, now: Now) {
+        if let Some(primary) = self.repl.role.primary_mut() {
+            primary.newcomer = Newcomer::Waiting(now.mono + CONTACT_TIME);
+        }
+    }
+
+    /// Runs the commands that have waited, if no group has appeared in time.
+    pub(crate) fn end_due_wait_for_group(&mut self, now: Now, outs: &mut Outputs) {
+        if let Some(primary) = self.repl.role.primary_mut()
+            && primary.newcomer.deadline().is_some_and(|until| until <= now.mono)
+        {
+            primary.newcomer = Newcomer::Serving;
+            outs.release_paused();
+        }
+    }
+
+    /// Becomes idle, because the member or the sentinel on the session `by` expects a node of its group at this address.
+    pub(crate) fn yield_to_former_group(&mut self, by: SessionId, now: Now, outs: &mut Outputs) {
+        let is_newcomer = self.repl.role.primary().is_some_and(|primary| primary.newcomer != Newcomer::No);
+        if !is_newcomer || self.log.has_members() || has_log_of_group(self.repl.election.standing()) {
+            return;
+        }
+        outs.log(
+            LogLevel::Warning,
+            "A group expects one of its nodes at this address, so this node has probably lost its files. It serves no data until \
+             the sentinels assign its role",
+        );
+        self.repl.copy.founding = Founding::Sought;
+        self.repl.election.step_down();
+        self.change_role(NewRole::Fenced, Some(by), now, outs);
+        self.repl.copy.freshness.withhold();
+    }
+}
