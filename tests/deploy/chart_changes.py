@@ -7,7 +7,6 @@ import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import time
 
 from tests.lab import ROOT
@@ -22,8 +21,6 @@ from .kubernetes import wait
 from .pods import HELD
 
 SELECTOR = "--selector=app.kubernetes.io/name=tanist"
-# The release whose chart ignored the values of `from_earlier_chart`.
-EARLIER = "d5c4a2f"
 # Seconds without an acknowledged write that count as an outage. A pod needs longer to return through the cache of names.
 OUTAGE = 8
 
@@ -249,42 +246,3 @@ class Changes:
         self.settle()
         application.check()
         print("the group has continued with the data of its last volume", flush=True)
-
-    def from_earlier_chart(self):
-        """A release has lost `appendonly yes`, and has values that were ignored. It has one pod, which cannot copy its data."""
-        self.cluster.volumes(1)
-        files = subprocess.run(["git", "-C", ROOT, "archive", f"{EARLIER}:deploy/helm"], check=True, stdout=subprocess.PIPE)
-        subprocess.run(["tar", "-x", "-C", self.cluster.directory], input=files.stdout, check=True)
-        earlier = self.cluster.directory / "tanist"
-        [version] = [line.split()[1] for line in (CHART / "Chart.yaml").read_text().splitlines() if line.startswith("appVersion")]
-        values = [
-            f"--set=image.tag={version},quorumCommit=false,replica.replicaCount=1,replica.resources.limits.memory=400Mi",
-            "--set=global.storageClass=fast,replica.extraFlags={--maxmemory 1kb},networkPolicy.enabled=true",
-        ]
-        self.helm("install", *values, chart=earlier)
-        application = self.application()
-
-        def write():
-            self.settle()
-            wait("a write", application.write)
-            application.check()
-
-        write()
-        values.append("--set=commonConfiguration=maxclients 500")
-        self.helm("upgrade", *values, chart=earlier)
-        # That chart has restarted the pod without its data.
-        application.acknowledged.clear()
-        write()
-        self.require_setting("appendonly", "no")
-        for _ in range(2):
-            notes = self.helm("upgrade", *values)
-            assert all(name in notes for name in ("global.storageClass", "replica.extraFlags", "networkPolicy.enabled")), notes
-            write()
-        self.require_setting("appendonly", "yes")
-        self.require_setting("maxmemory", "0")
-        assert not self.get("networkpolicy")["items"]
-        self.helm("upgrade", *values, "--set=applyHeldValues=true,replica.extraFlags={--maxmemory 100mb}")
-        write()
-        self.require_setting("maxmemory", str(100 << 20))
-        self.get("networkpolicy/tanist")
-        print("the release of an earlier chart has kept its data and its behaviour", flush=True)

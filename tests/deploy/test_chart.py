@@ -41,7 +41,7 @@ CASES = [
     (
         {
             "auth": {"enabled": False},
-            # As in `helm upgrade --reuse-values` after an installation without these values.
+            # Values may be null.
             "tls": None,
             "masterService": {"enabled": False},
             "metrics": {"enabled": True},
@@ -101,7 +101,7 @@ CASES = [
     ),
     (
         {
-            # As in `helm upgrade --reuse-values` after an installation without these values.
+            # Values may be null.
             "backup": {"archive": "volume", "adopt": True, "snapshotEvery": None, "persistence": None, "resources": None},
             "cluster": {"enabled": True},
             "global": {"storageClass": "fast"},

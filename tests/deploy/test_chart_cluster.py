@@ -259,7 +259,7 @@ def cluster(site, release_archive):
 CHANGES = [Changes.rendered, Changes.new_password, Changes.fewer_and_larger, Changes.repair, Changes.runbooks]
 
 
-@pytest.mark.parametrize("change", [*CHANGES, Changes.from_earlier_chart])
+@pytest.mark.parametrize("change", CHANGES)
 def test_group_change(cluster, change):
     change(Changes(cluster, False, documented_steps()["Change the password"]))
 

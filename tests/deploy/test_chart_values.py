@@ -27,7 +27,7 @@ UNUSED = [
 # Memory limits, and the maxmemory that follows.
 LIMITS = [("1Gi", 768 << 20), ("1.5Gi", 1152 << 20), ("400M", 300_000_000), (4e9, 3_000_000_000), ("4e9", 3_000_000_000), (None, 0)]
 
-# Values that an earlier chart ignored, and that would change a running release.
+# Values that change a running release.
 RISKY = {
     "global": {"storageClass": "fast", "compatibility": {"openshift": {"adaptSecurityContext": "force"}}},
     "networkPolicy": {"enabled": True, "allowExternal": False},
@@ -100,21 +100,13 @@ def test_effects():
 
 
 def test_upgrades():
-    """Values that were ignored change nothing in an existing release until they are confirmed."""
+    """All values apply to an existing release, except the class of its volumes, which Kubernetes refuses to change."""
     with Api.serve() as options:
         Api.running = None
         new, plain = render(RISKY, *options), render({}, *options)
         assert "NetworkPolicy" in new and not named(new)
         Api.running = plain["StatefulSet"]
-        assert pod(render(RISKY, *options)) == pod(new), "this chart has made the release, so they are deliberate"
-        del Api.running["metadata"]["annotations"]
-        for _ in range(2):
-            upgraded = render(RISKY, *options)
-            assert "NetworkPolicy" not in upgraded and upgraded["StatefulSet"]["spec"] == plain["StatefulSet"]["spec"]
-            names = [".".join(path) for path, _ in leaves(RISKY)]
-            assert all(any(name.startswith(each) for each in named(upgraded)) for name in names), named(upgraded)
-            Api.running = upgraded["StatefulSet"]
-        Api.running = render(RISKY | {"applyHeldValues": True}, *options)["StatefulSet"]
-        confirmed = render(RISKY, *options)
-        assert pod(confirmed) == pod(new) and named(confirmed) == ["global.storageClass"]
-        assert confirmed["StatefulSet"]["spec"]["volumeClaimTemplates"] == plain["StatefulSet"]["spec"]["volumeClaimTemplates"]
+        Api.running["metadata"]["annotations"] = {"tanist/held-values": "networkPolicy.enabled replica.extraFlags"}
+        upgraded = render(RISKY, *options)
+        assert "NetworkPolicy" in upgraded and pod(upgraded) == pod(new) and named(upgraded) == ["global.storageClass"]
+        assert upgraded["StatefulSet"]["spec"]["volumeClaimTemplates"] == plain["StatefulSet"]["spec"]["volumeClaimTemplates"]

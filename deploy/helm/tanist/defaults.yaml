@@ -1,6 +1,5 @@
 # values.yaml without its comments. Templates cannot read that file, and use this one to find values without effect.
 strictValues: false
-applyHeldValues: false
 global:
   storageClass: ""
   defaultStorageClass: ""

@@ -3,8 +3,6 @@
 
 # Refuses such values instead
 strictValues: false
-# Applies the values that an earlier version of the chart has ignored in this release
-applyHeldValues: false
 
 global:
   # Both apply to a new release without replica.persistence.storageClass; the first has precedence

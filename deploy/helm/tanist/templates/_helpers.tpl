@@ -62,7 +62,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "tanist.text" .Values.auth.existingSecretPasswordKey | default "redis-password" }}
 {{- end }}
 
-{{/* Seconds that containers keep serving after SIGTERM. `helm upgrade --reuse-values` leaves the value unset. */}}
+{{/* Seconds that containers keep serving after SIGTERM. */}}
 {{- define "tanist.drain" -}}
 {{- $seconds := include "tanist.number" (list "replica.drainSeconds" (include "tanist.text" .Values.replica.drainSeconds | default 5)) }}
 {{- min $seconds (div (include "tanist.grace" .) 2) }}
@@ -73,7 +73,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "tanist.text" .Values.replica.terminationGracePeriodSeconds | default 30 | int | max 1 }}
 {{- end }}
 
-{{/* Seconds that a stopping pod waits while the majority depends on it. `helm upgrade --reuse-values` leaves the value unset. */}}
+{{/* Seconds that a stopping pod waits while the majority depends on it. */}}
 {{- define "tanist.hold" -}}
 {{ include "tanist.number" (list "replica.holdSeconds" (include "tanist.text" .Values.replica.holdSeconds | default 3600)) }}
 {{- end }}
@@ -92,8 +92,7 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 */}}
 {{- define "tanist.on" -}}
 {{- $parent := last . | splitList "." | initial | join "." }}
-{{- /* Earlier charts have ignored these two, so values files may have anything there. */}}
-{{- if not (has $parent (list "" "networkPolicy" "metrics.serviceMonitor")) }}
+{{- if $parent }}
 {{- $map := (include "tanist.at" (list (first .) $parent) | fromJson).value }}
 {{- if and $map (not (kindIs "map" $map)) }}{{ fail (printf "%s is no switch; set %s" $parent (last .)) }}{{ end }}
 {{- end }}
@@ -118,7 +117,7 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- end }}
 {{- end }}
 
-{{/* A number below `cluster`. Takes a list of the chart's context, its name and its default, which --reuse-values leaves unset. */}}
+{{/* A number below `cluster`. Takes a list of the chart's context, its name and its default for `null`. */}}
 {{- define "tanist.ofCluster" -}}
 {{- $name := index . 1 }}
 {{- include "tanist.number" (list (print "cluster." $name) (include "tanist.text" (get (first .).Values.cluster $name) | default (last .))) }}
@@ -141,7 +140,7 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- with mulf (trimSuffix $unit $limit | float64) (get $units $unit | default 0) }}{{ printf "%.0f" . }}{{ end }}
 {{- end }}
 
-{{/* The `maxmemory` that follows from that limit, or 0. `helm upgrade --reuse-values` leaves the percentage unset. */}}
+{{/* The `maxmemory` that follows from that limit, or 0. */}}
 {{- define "tanist.maxmemory" -}}
 {{- $percent := include "tanist.number" (list "replica.maxmemoryPercent" (include "tanist.text" .Values.replica.maxmemoryPercent | default 75)) | atoi }}
 {{- if gt $percent 100 }}{{ fail "replica.maxmemoryPercent must be at most 100" }}{{ end }}

@@ -8,8 +8,7 @@
 {{- define "tanist.hasAssignedUser" -}}
 {{- include "tanist.findRunning" . }}
 {{- $mode := include "tanist.openShiftMode" . }}
-{{- if eq $mode "force" }}
-{{- if not (contains "adaptSecurityContext" (include "tanist.held" .)) }}yes{{ end }}
+{{- if eq $mode "force" }}yes
 {{- else if and (eq $mode "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1") }}
 {{- if not (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 .running) }}yes{{ end }}
 {{- end }}
@@ -18,7 +17,7 @@
 {{/* The field `securityContext`. Takes a list of the chart's context, the defaults, and the name of the setting. */}}
 {{- define "tanist.securityContext" -}}
 {{- $context := index . 1 }}
-{{- $own := (include "tanist.unlessHeld" (list (first .) (last .)) | fromJson).value | default dict }}
+{{- $own := (include "tanist.at" (list (first .) (last .)) | fromJson).value | default dict }}
 {{- range $key, $value := omit $own "enabled" }}
 {{- if kindIs "invalid" $value }}{{ $_ := unset $context $key }}{{ else }}{{ $_ := set $context $key $value }}{{ end }}
 {{- end }}
@@ -40,7 +39,7 @@ securityContext: {{- toYaml $context | nindent 2 }}
 {{- include "tanist.securityContext" (list $ $defaults (print (ternary "replica" "sentinel" (not $hasOwn)) ".containerSecurityContext")) }}
 {{- end }}
 
-{{/* Not empty if the network policy admits all clients. `helm upgrade --reuse-values` leaves the value unset. */}}
+{{/* Not empty if the network policy admits all clients. */}}
 {{- define "tanist.allowsExternal" -}}
 {{- if kindIs "invalid" (.Values.networkPolicy | default dict).allowExternal }}yes{{ else }}{{ include "tanist.on" (list $ "networkPolicy.allowExternal") }}{{ end }}
 {{- end }}

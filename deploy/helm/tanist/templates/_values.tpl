@@ -23,34 +23,9 @@
 {{- toJson (dict "value" $value) }}
 {{- end }}
 
-{{/*
-The names of the values that an earlier chart has ignored in this release, separated by spaces. They could lock out clients
-or the pods themselves, or evict keys, so they stay without effect until they are confirmed or removed.
-*/}}
-{{- define "tanist.held" -}}
-{{- include "tanist.findRunning" . }}
-{{- $held := list }}
-{{- if and .running (not (include "tanist.on" (list $ "applyHeldValues"))) }}
-{{- $all := "networkPolicy.enabled replica.extraFlags replica.disableCommands replica.podSecurityContext replica.containerSecurityContext sentinel.containerSecurityContext" }}
-{{- range dig "metadata" "annotations" "tanist/held-values" $all .running | splitList " " | compact }}
-{{- if (include "tanist.at" (list $ .) | fromJson).value }}{{ $held = append $held . }}{{ end }}
-{{- end }}
-{{- if eq (include "tanist.openShiftMode" .) "force" }}
-{{- $name := "global.compatibility.openshift.adaptSecurityContext" }}
-{{- if contains $name (dig "metadata" "annotations" "tanist/held-values" $name .running) }}{{ $held = append $held $name }}{{ end }}
-{{- end }}
-{{- end }}
-{{- $held | uniq | join " " }}
-{{- end }}
-
-{{/* Like `tanist.at`, but without a value that is held back. */}}
-{{- define "tanist.unlessHeld" -}}
-{{- if has (last .) (include "tanist.held" (first .) | splitList " ") }}{}{{ else }}{{ include "tanist.at" . }}{{ end }}
-{{- end }}
-
 {{/* A list of texts as JSON, under the key `value`. Takes the same as `tanist.at`. A single text is a list of one. */}}
 {{- define "tanist.texts" -}}
-{{- $value := (include "tanist.unlessHeld" . | fromJson).value }}
+{{- $value := (include "tanist.at" . | fromJson).value }}
 {{- $texts := list }}
 {{- range ternary $value (list $value) (kindIs "slice" $value) }}{{ $texts = append $texts (include "tanist.text" . | trim) }}{{ end }}
 {{- toJson (dict "value" (compact $texts)) }}
@@ -134,9 +109,6 @@ or the pods themselves, or evict keys, so they stay without effect until they ar
 {{- end }}
 {{- if not (or (hasKey $reasons "metrics.serviceMonitor") (include "tanist.hasKind" (list $ "monitoring.coreos.com/v1/ServiceMonitor"))) }}
 {{- $_ := set $reasons "metrics.serviceMonitor" "the Prometheus operator is not installed" }}
-{{- end }}
-{{- range include "tanist.held" . | splitList " " | compact }}
-{{- $_ := set $reasons (trimSuffix ".enabled" .) "the earlier chart of this release ignored it; confirm it with applyHeldValues=true" }}
 {{- end }}
 {{- toYaml $reasons }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- if include "tanist.archive" . }}
 {{- $name := print (include "tanist.name" .) "-backup" }}
-{{- /* `helm upgrade --reuse-values` leaves the values unset that an earlier chart lacked. */}}
+{{- /* A value of `null` stands for its default. */}}
 {{- $backup := mergeOverwrite (.Files.Get "defaults.yaml" | fromYaml).backup (deepCopy .Values.backup) }}
 {{- $hasVolume := eq $backup.archive "volume" }}
 {{- /* The services of the nodes must not select this pod. */}}

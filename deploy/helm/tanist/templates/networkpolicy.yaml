@@ -1,4 +1,4 @@
-{{- if and (include "tanist.on" (list $ "networkPolicy.enabled")) (not (contains "networkPolicy" (include "tanist.held" .))) }}
+{{- if include "tanist.on" (list $ "networkPolicy.enabled") }}
 {{- $name := include "tanist.name" . }}
 {{- $policy := .Values.networkPolicy }}
 {{- $hasBackup := include "tanist.archive" . }}

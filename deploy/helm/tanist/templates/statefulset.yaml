@@ -17,12 +17,11 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "tanist.labels" . | nindent 4 }}
+  {{- with $unused }}
   annotations:
-    tanist/held-values: {{ include "tanist.held" . | quote }}
-    {{- with $unused }}
     # For tools that do not show the notes of a chart.
     tanist/values-without-effect: | {{- nindent 6 . }}
-    {{- end }}
+  {{- end }}
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ include "tanist.count" . }}
@@ -83,8 +82,7 @@ spec:
             {{- end }}
             - name: TANIST_MAXMEMORY_DEFAULT
               value: {{ include "tanist.maxmemory" . | quote }}
-            {{- /* An earlier chart has run such a release on its snapshot. */}}
-            {{- with .Values.replica.conflictingFiles | default (and (include "tanist.addsAppendOnly" .) "snapshot") }}
+            {{- with .Values.replica.conflictingFiles }}
             {{- if not (has . (list "snapshot" "append-only-file")) }}
             {{- fail "replica.conflictingFiles must be snapshot or append-only-file" }}
             {{- end }}
