@@ -1,7 +1,6 @@
 //! The commands that fixes suggest, in a form that a user can paste into a shell.
 
 use std::ffi::OsStr;
-use std::fmt::Write as _;
 
 /// What a suggested command needs to reach a deployment. All parts are quoted already.
 #[derive(Clone, Debug)]
@@ -63,19 +62,6 @@ pub fn for_shell(word: &OsStr) -> String {
     match word.to_str() {
         Some(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
         Some(text) if !text.contains(char::is_control) => format!("'{}'", text.replace('\'', r"'\''")),
-        _ => {
-            let mut out = String::from("$'");
-            for chunk in word.as_encoded_bytes().utf8_chunks() {
-                for c in chunk.valid().chars() {
-                    match c {
-                        '\'' | '\\' => out.extend(['\\', c]),
-                        c if c.is_ascii_control() => _ = write!(out, "\\x{:02x}", c as u32),
-                        c => out.push(c),
-                    }
-                }
-                chunk.invalid().iter().for_each(|b| _ = write!(out, "\\x{b:02x}"));
-            }
-            out + "'"
-        }
+        _ => shell_quote::QuoteRefExt::quoted(word, shell_quote::Bash),
     }
 }

@@ -14,7 +14,7 @@ const MAX_LINE: usize = 1024;
 /// Maximum length of a line without the file's name.
 const MAX_OTHER: usize = "file  seq 9223372036854775807 type i\n".len();
 
-/// The key for [`Manifest::base_size`]. Redis, Valkey and earlier versions skip it.
+/// The key for [`Manifest::base_size`]. Redis and Valkey skip it.
 const SIZE: &str = "tanist-size";
 
 /// The files of an append-only file.
@@ -104,7 +104,7 @@ impl Manifest {
     /// # Errors
     /// If a line is invalid, or the file is empty.
     pub fn parse(bytes: &[u8]) -> Result<Manifest, ManifestError> {
-        let text = plain::plain(bytes).map_err(|e| error(1, invalid(e)))?;
+        let text = plain::plain(bytes);
         if text.trim_ascii().is_empty() {
             return Err(error(1, "Found an empty AOF manifest"));
         }
@@ -324,7 +324,6 @@ mod tests {
             ),
             ("file a seq 1 type i\nfile a seq 1 type h", "line 2: 'a' is listed twice"),
             (&long, "line 1: The AOF manifest file contains too long line"),
-            ("file a seq 1 type i\rfile b seq 2 type i\r", "line 1: lines end with a carriage return only"),
         ] {
             let error = parse(text).expect_err(text).replace("Invalid AOF manifest file format: ", "");
             assert!(error.starts_with(expected), "{error}");

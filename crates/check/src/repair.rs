@@ -5,7 +5,7 @@ use std::io::{ErrorKind, IsTerminal as _, Read as _, Seek as _, stdin};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use tanist_admin::output;
 use tanist_aof::{FIRST_LINE, Manifest, ScanError};
 use tanist_runtime::durable::{Lock, Os, directory_of, run_blocking};
@@ -148,28 +148,25 @@ pub(crate) fn find_manifest(path: &Path) -> Result<Option<(PathBuf, Vec<PathBuf>
     Ok(None)
 }
 
-/// Fails if an editor has converted the file. Continues at the beginning.
+/// Fails unless the file begins as a server writes it: a repair would otherwise cut it to nothing. Continues at the beginning.
 pub(crate) fn require_bytes_as_written(file: &mut File) -> Result<()> {
     let mut head = Vec::new();
     file.rewind()?;
-    file.by_ref().take(FIRST_LINE.len() as u64 + 1).read_to_end(&mut head)?;
+    file.by_ref().take(FIRST_LINE.len() as u64).read_to_end(&mut head)?;
     file.rewind()?;
-    // What follows the text of the first line, if that is Tanist's or begins a command.
-    let line_end = match head.as_slice() {
-        [b'*', count @ ..] => &count[count.iter().take_while(|byte| byte.is_ascii_digit()).count()..],
-        head => head.strip_prefix(FIRST_LINE.trim_ascii_end()).unwrap_or_default(),
+    let line_end = head.iter().position(|byte| b"\r\n".contains(byte)).map_or(&[][..], |at| &head[at..]);
+    let is_as_written = match head.first() {
+        Some(b'*' | b'#') => line_end.iter().zip(b"\r\n").all(|(found, expected)| found == expected),
+        // A power failure leaves zeros.
+        None | Some(0) => true,
+        Some(_) => tanist_aof::begins_with_snapshot(&head),
     };
-    let change = match head.as_slice() {
-        [0xef, 0xbb, 0xbf, ..] => "added a byte-order mark",
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "converted it to UTF-16",
-        _ if line_end.starts_with(b"\n") => "changed its line ends from CR LF to LF",
-        _ if line_end.starts_with(b"\r\r\n") => "changed its line ends from CR LF to CR CR LF",
-        _ if matches!(line_end, [b'\r', b'#' | b'$' | b'*', ..]) => "changed its line ends from CR LF to CR",
-        _ => return Ok(()),
-    };
-    bail!(
-        "an editor has {change}. Edit a copy of the original with one that keeps all bytes, such as 'vim -b'"
-    )
+    ensure!(
+        is_as_written,
+        "its first line is invalid. If an editor has changed its encoding or its line ends, edit a copy of the original with \
+         one that keeps all bytes, such as 'vim -b'"
+    );
+    Ok(())
 }
 
 /// Returns another process that has the file open. Processes of other users are visible only to root.

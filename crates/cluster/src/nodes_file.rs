@@ -101,13 +101,11 @@ pub(crate) fn encode(map: &Map) -> String {
 
 /// Returns the map in a file and who has written it; `None` if it lists no node.
 pub(crate) fn parse(file: &[u8]) -> Result<Option<(Map, Author)>, FileError> {
-    if file.starts_with(b"\xff\xfe") || file.starts_with(b"\xfe\xff") {
-        return Err(FileError::Line(1, "is in UTF-16; save the file as UTF-8"));
-    }
-    let text = String::from_utf8_lossy(file);
+    let file = tanist_text::plain::plain(file);
+    let text = String::from_utf8_lossy(&file);
     let (mut lines, mut variables) = (Vec::<Line>::new(), Variables::default());
     let mut is_listed = vec![false; HashSlot::COUNT];
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+    for (number, line) in (1..).zip(text.lines()) {
         let invalid = |why| FileError::Line(number, why);
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             [] => {}

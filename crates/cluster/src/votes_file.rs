@@ -22,11 +22,7 @@ pub(crate) struct VotesFile {
 impl VotesFile {
     /// Reads the file of the node `own`. Returns `None` if it is damaged. The file of another node counts as empty.
     pub(crate) fn parse(file: &[u8], own: NodeId) -> Option<VotesFile> {
-        let mut lines = std::str::from_utf8(file)
-            .ok()?
-            .trim_start_matches('\u{feff}')
-            .lines()
-            .filter(|line| !line.trim().is_empty());
+        let mut lines = std::str::from_utf8(file).ok()?.lines().filter(|line| !line.trim().is_empty());
         let Some(first) = lines.next() else { return Some(VotesFile::default()) };
         let is_own = first.trim().strip_prefix("node ")?.parse::<NodeId>().ok()? == own;
         let line = |line: &str| {

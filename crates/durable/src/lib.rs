@@ -83,15 +83,12 @@ pub fn read_existing(path: &Path) -> io::Result<Vec<u8>> {
     Ok(in_place::recovered(std::fs::read(path)?))
 }
 
-/// Like [`read_existing`], for text files written by users; removes the byte-order mark.
+/// Like [`read_existing`], for text files that users may have saved with a byte-order mark.
 ///
 /// # Errors
-/// Like [`read_existing`]; also for unsupported encodings and line ends.
+/// Errors of the file system.
 pub fn read_text(path: &Path) -> io::Result<Vec<u8>> {
-    let bytes = read_existing(path)?;
-    let text = plain(&bytes).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))?;
-    // Same length: there was no byte-order mark.
-    Ok(if text.len() == bytes.len() { bytes } else { text.to_vec() })
+    Ok(plain(&read_existing(path)?))
 }
 
 #[cfg(test)]

@@ -133,7 +133,7 @@ fn read((directive, file): Setting<'_>, tool: &str) -> Result<Vec<u8>, TlsError>
             ),
         }));
     }
-    plain(&bytes).map(<[u8]>::to_vec).map_err(|why| fail(why.to_string()))
+    Ok(plain(&bytes))
 }
 
 /// Returns the certificates of a file, or why it has none.

@@ -267,9 +267,7 @@ fn read_config(path: &Path) -> Result<String, String> {
         .ok_or_else(|| {
             format!("Can't read the configuration file '{}': No such file or directory", path.display())
         })?;
-    let text = plain(&bytes)
-        .map_err(|why| format!("Can't read the configuration file '{}': {why}", path.display()))?;
-    Ok(lossless::text(text))
+    Ok(lossless::text(&plain(&bytes)))
 }
 
 pub(super) fn fatal(bad: BadConfig) -> String {
