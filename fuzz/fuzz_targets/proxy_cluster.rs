@@ -57,7 +57,11 @@ fn play_node(
     let frames = match kind {
         b'A' => {
             lane.session.connected(now);
-            vec![Frame::Attached { history: Id::from_bytes([2; 20]), end: LogPos::ZERO, client: None }]
+            vec![Frame::Attached {
+                history: Id::from_bytes([2; 20]),
+                end: LogPos::ZERO,
+                client: tanist_protocol::session::ClientId(1),
+            }]
         }
         b'r' | b'R' => vec![Frame::Data(bytes), end(Progress::Answered)],
         b'p' => vec![Frame::Data(bytes), end(Progress::None)],

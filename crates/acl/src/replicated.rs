@@ -11,7 +11,7 @@ use tanist_text::words::{quote_into, split};
 /// Maximum number of deletions that are kept. They prevent a node's files from creating the users again.
 const MAX_DELETED: usize = 10_000;
 
-/// Begins the argument of the `PING` that changes users. Redis and earlier versions ignore it.
+/// Begins the argument of the `PING` that changes users. Redis and Valkey ignore it.
 const PREFIX: &[u8] = b"TANIST-USERS:";
 /// Follows the prefix in [`UsersEntry::End`].
 const END: &[u8] = b"-";

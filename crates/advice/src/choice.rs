@@ -49,7 +49,7 @@ impl<'a> Group<'_, 'a> {
         {
             Guarantee::QuorumCommit
         } else if self.case.sentinels().any(|sentinel| sentinel.watch.picks_by_majority)
-            || statuses().any(|status| status.majority == Some(true))
+            || statuses().any(|status| status.majority)
         {
             Guarantee::Majority
         } else {

@@ -234,7 +234,7 @@ fn primary_of_a_tanist_store_without_a_backup_gets_a_note() {
         .unwrap()
         .info
         .backups
-        .push(tanist_observation::Backup { name: None, offset: 0 });
+        .push(tanist_observation::Backup { name: 1, offset: 0 });
     primaries.next().unwrap().member.program = Program::Redis;
     let evicting = Arc::make_mut(&mut primaries.next().unwrap().config);
     evicting.set("maxmemory", &["1gb"]).unwrap();

@@ -15,7 +15,7 @@ use crate::log::Renames;
 pub(crate) struct Settings(BTreeMap<String, i64>);
 
 impl Settings {
-    /// Asks a node, also for its renamed commands. Other servers and earlier releases reveal only what `CONFIG GET` may read.
+    /// Asks a node, also for its renamed commands. Other servers reveal only what `CONFIG GET` may read.
     pub(crate) fn of(node: &mut Client) -> Result<(Settings, Renames)> {
         let reply = node.call(&["REPLCONF", Observer::SETTINGS])?;
         let mut all = fields(&reply);

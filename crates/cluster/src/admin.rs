@@ -40,8 +40,6 @@ pub enum Refusal {
     ReplicaOfReplica,
     #[error("To set a master the node must be empty and without assigned slots.")]
     NotEmpty,
-    #[error("The node {0} runs a version without replicas. Upgrade all nodes first")]
-    EarlierVersion(NodeId),
     #[error("Only a primary can take slots")]
     NotPrimary,
     #[error("Target node is not a master")]
@@ -66,8 +64,6 @@ pub enum Refusal {
     NoSingleSource,
     #[error("Only a primary can move slots")]
     ReplicaAsMover,
-    #[error("The node {0} runs a version that cannot move slots. Upgrade all nodes first")]
-    CannotMove(NodeId),
     #[error("Can't assign hashslot {0} to a different node while I still hold keys for this hash slot.")]
     HasKeys(HashSlot),
     #[error("The replica {0} does not reply, and the move needs it. Restart it, or send CLUSTER FORGET {0}")]
@@ -213,14 +209,14 @@ impl Cluster {
     /// Moves this node into the shard of `primary`. `has_keys`: the data node has some.
     pub fn replicate(&mut self, primary: NodeId, has_keys: bool, now: Now) -> Result<(), Refusal> {
         let record = self.map.record(primary).ok_or(Refusal::UnknownNode(primary))?;
-        let is_earlier = |record: &&Record| record.process.is_none() && record.version != Version::default();
-        match self.map.others.values().find(is_earlier) {
-            _ if primary == self.map.own.id => return Err(Refusal::ReplicaOfItself),
-            _ if !self.map.leads(record) => return Err(Refusal::ReplicaOfReplica),
-            _ if self.leads() && (has_keys || self.has_slots()) => return Err(Refusal::NotEmpty),
-            _ if record.shard == self.map.own.shard => return Ok(()),
-            Some(earlier) => return Err(Refusal::EarlierVersion(earlier.id)),
-            None => {}
+        if primary == self.map.own.id {
+            return Err(Refusal::ReplicaOfItself);
+        } else if !self.map.leads(record) {
+            return Err(Refusal::ReplicaOfReplica);
+        } else if self.leads() && (has_keys || self.has_slots()) {
+            return Err(Refusal::NotEmpty);
+        } else if record.shard == self.map.own.shard {
+            return Ok(());
         }
         let shard = self.map.shard_of(record);
         let Record { claims, revision, .. } = self.map.record(shard.claimant).unwrap_or(record).clone();

@@ -3,7 +3,6 @@
 //! A node is *suspected* when it has not replied for the node timeout. It has *failed* when most owners of slots suspect it.
 
 use crate::map::Map;
-use crate::message::Ability;
 use crate::record::Record;
 use crate::shard::{Lead, Shard};
 use std::collections::BTreeMap;
@@ -68,8 +67,6 @@ pub(crate) struct Contact {
     pub(crate) suspects: BTreeMap<NodeId, Mono>,
     /// The end of its log, by its last reply.
     pub(crate) offset: LogPos,
-    /// That of its version, by its last reply.
-    pub(crate) ability: Option<Ability>,
     /// When its host has last refused a connection, which shows that the process is down and not cut off.
     pub(crate) refused_at: Option<Mono>,
 }
@@ -100,11 +97,6 @@ impl Health {
 
     pub(crate) fn refused(&mut self, id: NodeId, now: Mono) {
         self.contacts.entry(id).and_modify(|contact| contact.refused_at = Some(now));
-    }
-
-    /// Whether a node is known to run a version without this ability.
-    pub(crate) fn lacks(&self, id: NodeId, ability: Ability) -> bool {
-        self.contacts.get(&id).and_then(|contact| contact.ability).is_some_and(|own| own < ability)
     }
 
     /// Whether the host of a node refuses connections to it.

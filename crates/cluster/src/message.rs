@@ -20,16 +20,6 @@ use std::str::FromStr;
 use tanist_resp::{Args, encode_command};
 use tanist_types::{ConfigEpoch, LogPos, NodeId, ShardId};
 
-/// What the version of a node can do. Each includes the earlier ones, and adds a word to its `PONG`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Ability {
-    Basic,
-    /// It takes part in hand-overs of slots.
-    Moves,
-    /// It delivers what a replica of its shard publishes.
-    ShardMessages,
-}
-
 /// What a connection is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
@@ -69,7 +59,7 @@ pub enum Audience {
 }
 
 impl Audience {
-    /// Appends a message. Earlier versions ignore a fourth word.
+    /// Appends a message.
     pub(crate) fn encode(self, channel: &[u8], payload: &[u8], out: &mut Vec<u8>) {
         match self {
             Audience::Cluster => encode_command(out, &[b"PUBLISH", channel, payload]),
@@ -89,15 +79,6 @@ pub(crate) struct Digest(pub(crate) u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct VersionId(pub(crate) u64);
 
-/// What the sender of a ping expects if the digests differ.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Repair {
-    /// An exchange of inventories.
-    Inventory,
-    /// All records, because its version has no inventories.
-    Everything,
-}
-
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Message {
     Challenge(Party),
@@ -116,7 +97,6 @@ pub(crate) enum Message {
     Ping {
         digest: Digest,
         suspects: Vec<NodeId>,
-        repair: Repair,
     },
     /// The records and bans that the sender has.
     Inventory(BTreeSet<VersionId>),
@@ -124,7 +104,6 @@ pub(crate) enum Message {
     Pong {
         digest: Digest,
         offset: LogPos,
-        ability: Ability,
     },
     Transfer(Transfer),
     Notice(Notice),
@@ -171,30 +150,21 @@ impl Message {
             }
             b"RECORD" => {
                 let (address, shard) = Address::parse(text(word(4))?)?;
-                let mut record = Record {
+                let excused = IdList::parse(text(word(9)).unwrap_or_default(), MAX_NODES)?;
+                Message::Record(Box::new(Record {
                     version: Version(parsed(word(2))?),
                     config_epoch: ConfigEpoch(parsed(word(3))?),
                     claims: Claims::parse(text(word(5))?)?,
+                    revision: Revision::parse(text(word(6))?)?,
+                    lead: Lead { excused, ..Lead::parse(text(word(7))?)? },
+                    process: Process::parse(text(word(8))?),
                     ..Record::new(parsed(word(1))?, shard?, address)
-                };
-                // Versions without replicas end here.
-                if word(6).is_some() {
-                    (record.revision, record.lead) =
-                        (Revision::parse(text(word(6))?)?, Lead::parse(text(word(7))?)?);
-                    record.process = Process::parse(text(word(8))?);
-                    record.lead.excused = IdList::parse(text(word(9)).unwrap_or_default(), MAX_NODES)?;
-                }
-                Message::Record(Box::new(record))
+                }))
             }
             b"BAN" => Message::Ban(parsed(word(1))?, Ban(parsed(word(2))?)),
             b"PING" => {
                 let suspects = text(word(2))?.split_terminator(',').take(MAX_NODES).map(|id| id.parse().ok());
-                let repair = if word(3).is_some() { Repair::Inventory } else { Repair::Everything };
-                Message::Ping {
-                    digest: Digest(parsed(word(1))?),
-                    suspects: suspects.collect::<Option<_>>()?,
-                    repair,
-                }
+                Message::Ping { digest: Digest(parsed(word(1))?), suspects: suspects.collect::<Option<_>>()? }
             }
             b"INVENTORY" => {
                 let (versions, []) = word(1)?.as_chunks() else { return None };
@@ -202,15 +172,7 @@ impl Message {
                     versions.iter().map(|bytes| VersionId(u64::from_be_bytes(*bytes))).collect(),
                 )
             }
-            b"PONG" => Message::Pong {
-                digest: Digest(parsed(word(1))?),
-                offset: LogPos(parsed(word(2)).unwrap_or(0)),
-                ability: match args.len() {
-                    ..=3 => Ability::Basic,
-                    4 => Ability::Moves,
-                    _ => Ability::ShardMessages,
-                },
-            },
+            b"PONG" => Message::Pong { digest: Digest(parsed(word(1))?), offset: LogPos(parsed(word(2))?) },
             b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
             name @ (b"PUBLISH" | b"SPUBLISH") => Message::Publish {
@@ -256,20 +218,17 @@ impl Message {
                 ("RECORD", texts.collect(), Vec::new())
             }
             Message::Ban(id, ban) => ("BAN", vec![id.to_string(), ban.0.to_string()], Vec::new()),
-            Message::Ping { digest, suspects, repair } => {
+            Message::Ping { digest, suspects } => {
                 let suspects: Vec<String> = suspects.iter().map(NodeId::to_string).collect();
-                let last = (*repair == Repair::Inventory).then_some(&b"i"[..]);
-                ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::from_iter(last))
+                ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::new())
             }
             Message::Inventory(versions) => {
                 let bytes: Vec<u8> = versions.iter().flat_map(|version| version.0.to_be_bytes()).collect();
                 return encode_command(out, &[&b"INVENTORY"[..], &bytes]);
             }
-            Message::Pong { digest, offset, ability } => (
-                "PONG",
-                vec![digest.0.to_string(), offset.to_string()],
-                [&b"m"[..], b"s"][..*ability as usize].to_vec(),
-            ),
+            Message::Pong { digest, offset } => {
+                ("PONG", vec![digest.0.to_string(), offset.to_string()], Vec::new())
+            }
             Message::Transfer(transfer) => return transfer.encode(out),
             Message::Notice(notice) => return notice.encode(out),
             Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | 50 to 52 | the number of the pass, from 1; some clients parse the cursor as a double, which has no more bits |
 //! | 48, 49 and 0 to 13 | the fingerprint |
-//! | 14 to 47 | the position, where earlier versions have it too |
+//! | 14 to 47 | the position |
 //!
 //! In a cluster, the keys are in the order of their slots, so the position begins with a slot. A proxy sends each call to the owner
 //! of that, and a scan that arrives from another node begins only that slot again.
@@ -105,7 +105,7 @@ impl ScanCursor {
             pass @ 1..=MAX_PASSES if number & FINGERPRINT == fingerprint => (number & POSITION, pass),
             MAX_PASSES => return Err(TOO_MANY_NODES),
             pass @ 1..MAX_PASSES => (0, pass + 1),
-            // A new scan, or one that has begun on Redis, Valkey or an earlier version.
+            // A new scan, or one that has begun on Redis or Valkey.
             _ => (0, 1),
         };
         Ok(ScanCursor { position, pass, fingerprint })

@@ -386,9 +386,6 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
         rewriter.mark(directive.name);
         let default_lines = (directive.lines)(&default);
         let changed = config.value(directive) != default.value(directive);
-        if !changed && !with_defaults && OMITTED.contains(&directive.name) {
-            continue;
-        }
         for line in (directive.lines)(config) {
             let append = match directive.name {
                 // Save lines replace the default save points, so either all are written or none.
@@ -411,23 +408,6 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
     }
     Ok(rewriter.finish())
 }
-
-/// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 13] = [
-    "bloom-commands",
-    "compatible-info",
-    "json-commands",
-    "quorum-commit-forming",
-    "quorum-commit-wait",
-    "repl-compression",
-    "repl-throttling-enabled",
-    "replica-observer",
-    "replica-read-timeout",
-    "replica-reads",
-    "replicate-settings",
-    "replicate-users",
-    "reported-redis-version",
-];
 
 const LIMITS: &str = "client-output-buffer-limit";
 

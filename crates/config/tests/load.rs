@@ -309,11 +309,6 @@ fn rewrite_overrides_included_files_once() {
 }
 
 #[test]
-fn rewrite_removes_a_default_that_earlier_versions_refuse() {
-    assert_eq!(rewritten(&tanist_config::ServerConfig::default(), b"replicate-users yes\n").unwrap(), b"");
-}
-
-#[test]
 fn options_of_the_bloom_module_become_directives() {
     let config =
         load("loadmodule /lib/redisbloom.so ERROR_RATE 0.001 INITIAL_SIZE 900").expect("fine").config;

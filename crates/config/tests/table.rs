@@ -320,9 +320,3 @@ fn process_title_needs_known_variables_and_text() {
         assert_eq!(set("proc-title-template", bad), why, "{bad}");
     }
 }
-
-#[test]
-fn formed_group_leaves_no_line_that_earlier_versions_refuse() {
-    let text = rewritten(&ServerConfig::default(), b"quorum-commit-forming yes\n").unwrap();
-    assert!(!String::from_utf8(text).unwrap().contains("forming"));
-}

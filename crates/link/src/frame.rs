@@ -1,6 +1,6 @@
 //! The messages on a link. Each has a header with its channel in 4 bytes, its kind in 1, and a number in 3, all little-endian.
 
-/// The first command of a connection that is to become a link. Earlier versions and other servers reply with an error.
+/// The first command of a connection that is to become a link. Other servers reply with an error.
 pub const HELLO: &[u8] = b"*2\r\n$6\r\nTANIST\r\n$4\r\nLINK\r\n";
 /// The reply of a node. Only frames follow it, in both directions.
 pub const ACCEPTED: &[u8] = b"+OK\r\n";

@@ -134,7 +134,7 @@ impl Node {
         self.repl
             .role
             .upstream()
-            .filter(|up| up.link.takes_busy_notices)
+            .filter(|up| up.primary_state().is_some())
             .map(|_| tanist_replication::BUSY_NOTICE)
     }
 

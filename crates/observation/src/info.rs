@@ -216,19 +216,18 @@ fn replicas(fields: &Fields) -> Vec<Replica> {
 /// A backup that reads the log of a primary.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Backup {
-    /// The number that its process has chosen. Earlier releases have none.
-    pub name: Option<u32>,
+    /// The number that its process has chosen.
+    pub name: u32,
     /// The end of the log that it has stored.
     pub offset: u64,
 }
 
 fn backups(fields: &Fields) -> Vec<Backup> {
     let observers = fields.iter().filter(|(name, _)| name.starts_with("tanist_observer"));
-    let backup = |(_, line): (&String, &String)| Backup {
-        name: part(line, "name").and_then(|name| name.parse().ok()),
-        offset: part(line, "offset").and_then(|offset| offset.parse().ok()).unwrap_or(0),
+    let backup = |(_, line): (&String, &String)| {
+        Some(Backup { name: part(line, "name")?.parse().ok()?, offset: part(line, "offset")?.parse().ok()? })
     };
-    observers.filter(|(_, line)| part(line, "kind") == Some("backup")).map(backup).collect()
+    observers.filter(|(_, line)| part(line, "kind") == Some("backup")).filter_map(backup).collect()
 }
 
 fn databases(fields: &Fields) -> Result<BTreeMap<u32, Database>, Missing> {

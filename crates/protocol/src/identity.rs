@@ -152,7 +152,7 @@ impl fmt::Display for Identity {
 pub enum GroupMatch {
     /// It has that id.
     Same,
-    /// Its id shows nothing: it is new, was restored or started without its state file, or is Redis, Valkey or an earlier version.
+    /// Its id shows nothing: it is new, was restored or started without its state file, or is Redis or Valkey.
     Unknown,
     /// It has an id to which nothing binds it. It may be a wiped member, so it can become a replica, but its log does not count.
     Unbound,

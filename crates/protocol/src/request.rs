@@ -76,7 +76,7 @@ pub struct FenceRequest {
     pub group: String,
     pub epoch: Epoch,
     pub leader: RunId,
-    /// The identity that the leader has stored. Earlier versions send none, and ignore it.
+    /// The identity that the leader has stored.
     pub identity: Option<Identity>,
 }
 

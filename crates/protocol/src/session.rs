@@ -356,8 +356,8 @@ pub enum Frame<'a> {
         history: ReplId,
         /// The end of the log.
         end: LogPos,
-        /// The id of the session on all nodes. A node without it knows neither [`Confirm`] nor [`WATCH`].
-        client: Option<ClientId>,
+        /// The id of the session on all nodes.
+        client: ClientId,
     },
     /// The connection ends.
     Rejected(Rejection),
@@ -390,12 +390,7 @@ impl<'a> Frame<'a> {
             Frame::Slots(slots) => put_frame(out, b'o', [slots]),
             Frame::Idle(seconds) => put_frame(out, b'i', [&seconds.to_le_bytes()]),
             Frame::Attached { history, end, client } => {
-                let client = client.map(|id| id.0.to_le_bytes());
-                put_frame(
-                    out,
-                    b'a',
-                    [history.as_bytes(), &end.0.to_le_bytes(), client.as_slice().as_flattened()],
-                );
+                put_frame(out, b'a', [history.as_bytes(), &end.0.to_le_bytes(), &client.0.to_le_bytes()]);
             }
             Frame::Rejected(why) => put_frame(out, b'r', [why.word().as_bytes()]),
             Frame::Detached => put_frame(out, b'x', []),
@@ -438,7 +433,7 @@ impl<'a> Frame<'a> {
             }
             b'a' => {
                 let (history, rest) = content.split_first_chunk()?;
-                let (history, client) = (ReplId::from_bytes(*history), number(rest, 1).map(ClientId));
+                let (history, client) = (ReplId::from_bytes(*history), ClientId(number(rest, 1)?));
                 Frame::Attached { history, end: position(rest)?, client }
             }
             b'p' => Frame::Place(Place { position: position(content)?, number: number(content, 1)? }),
@@ -473,7 +468,7 @@ mod tests {
         let checkpoint = Checkpoint { progress: Progress::Queued, modes: 5, position: LogPos(258) };
         let attached =
             |client| Frame::Attached { history: ReplId::from_bytes([b'i'; 20]), end: LogPos(1), client };
-        let frames: [(Frame<'_>, &[u8]); 13] = [
+        let frames: [(Frame<'_>, &[u8]); 12] = [
             (Frame::Idle(3), b"i\x04\0\0\0\0\x03\0\0\0"),
             (Frame::Bounced(b"e"), b"m\x01\0\0\0\0e"),
             (Frame::Slots(b"1-2"), b"o\x03\0\0\0\x001-2"),
@@ -482,15 +477,11 @@ mod tests {
                 Frame::Place(Place { position: LogPos(1), number: 2 }),
                 b"p\x10\0\0\0\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0",
             ),
-            (
-                attached(Some(ClientId(2))),
-                b"a\x24\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0",
-            ),
+            (attached(ClientId(2)), b"a\x24\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0"),
             (Frame::Data(b":1\r\n"), b"d\x04\0\0\0\0:1\r\n"),
             (Frame::State { key: b"k", command: b"c" }, b"s\x06\0\0\0\0\x01\0\0\0kc"),
             (Frame::Blocked(b"c"), b"b\x01\0\0\0\0c"),
             (Frame::Checkpoint(checkpoint), b"c\x0a\0\0\0\0\x02\x05\x02\x01\0\0\0\0\0\0"),
-            (attached(None), b"a\x1c\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0"),
             (Frame::Rejected(Rejection::LostState), b"r\x0a\0\0\0\0lost_state"),
             (Frame::Detached, b"x\0\0\0\0\0"),
         ];

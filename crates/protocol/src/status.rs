@@ -86,8 +86,8 @@ pub struct NodeStatus {
     /// The time since it has last received something from that primary, while the link is up.
     pub heard: Option<Duration>,
     pub priority: u32,
-    /// Whether it applies the majority policy; `None` for older versions.
-    pub majority: Option<bool>,
+    /// Whether it applies the majority policy.
+    pub majority: bool,
     /// The members of the group at the end of its log, if it uses quorum commit.
     pub members: Option<Vec<NodeId>>,
     /// The witnesses in that list. Together they count as one more member.
@@ -119,8 +119,8 @@ pub struct NodeStatus {
     pub partners: Vec<Partner>,
     /// It has no persistence.
     pub is_volatile: bool,
-    /// The condition of its disk; `None` for older versions.
-    pub disk: Option<DiskCondition>,
+    /// The condition of its disk.
+    pub disk: DiskCondition,
     /// It refuses writes because of its disk.
     pub is_misconf: bool,
     /// PA4: as the primary, the members whose disks are much slower than those of the majority. If it lists itself, it
@@ -148,7 +148,7 @@ impl NodeStatus {
     /// Returns whether the node fails to write its append-only file or its state file.
     #[must_use]
     pub fn cannot_save(&self) -> bool {
-        self.disk >= Some(DiskCondition::AppendOnlyFailed)
+        self.disk >= DiskCondition::AppendOnlyFailed
     }
 
     /// WI1: returns whether these members are a majority of its list, with or without the witnesses. Returns false without
@@ -172,7 +172,7 @@ impl NodeStatus {
     /// although its promise is not durable.
     #[must_use]
     pub fn has_unsaved_promise(&self) -> bool {
-        self.majority == Some(false) && self.cannot_save()
+        !self.majority && self.cannot_save()
     }
 
     /// Writes the reply. A missing number is `-1`, a missing text is empty.
@@ -194,13 +194,12 @@ impl NodeStatus {
             ("floor-offset", self.floor.map_or(text(-1), |floor| text(floor.pos))),
             ("voting", flag(self.voting)),
             ("ex-primary-epoch", self.ex_primary.map_or(text(-1), text)),
-            ("config-version", text(0)),
             ("replid", self.history.and_then(text)),
             ("link", text(self.link.word())),
             ("primary-host", text(self.primary.as_ref().map_or("", |primary| &primary.host))),
             ("primary-port", text(self.primary.as_ref().map_or(0, |primary| primary.port))),
             ("priority", text(self.priority)),
-            ("majority", self.majority.and_then(flag)),
+            ("majority", flag(self.majority)),
             ("members", list(self.members.as_deref().unwrap_or_default())),
             ("quorum-commit", flag(self.quorum_commit)),
             ("isolated", flag(self.is_isolated)),
@@ -208,7 +207,7 @@ impl NodeStatus {
             ("handover", flag(self.requests_handover)),
             ("foreign-primary", flag(self.sync_refusal == Some(SyncRefusal::Foreign))),
             ("restored", flag(self.standing == Standing::Restored)),
-            ("disk", self.disk.map(DiskCondition::word).and_then(text)),
+            ("disk", text(self.disk.word())),
             ("misconf", flag(self.is_misconf)),
             ("newcomer", flag(self.standing.is_blank())),
             ("starting", flag(self.readiness.is_loading())),
@@ -279,15 +278,14 @@ impl NodeStatus {
             primary: host.zip(port).map(|(host, port)| Address { host: host.to_owned(), port }),
             heard: number("heard-ms").map(Duration::from_millis),
             priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
-            majority: number("majority").map(|n| n == 1),
+            majority: flag("majority"),
             members: list("members").map(|id| id.parse().ok()).collect(),
             witnesses: list("witnesses").filter_map(|id| id.parse().ok()).collect(),
             dropped: text("dropped").and_then(|id| id.parse().ok()),
             auto: text("auto").and_then(AutoMembers::parse),
             successor: text("successor").and_then(|id| id.parse().ok()),
             seeks_witnesses: flag("seeks-witnesses"),
-            // Older versions send only the members.
-            quorum_commit: flag("quorum-commit") || text("members").is_some_and(|ids| !ids.is_empty()),
+            quorum_commit: flag("quorum-commit"),
             is_isolated: flag("isolated"),
             processes: list("processes").filter_map(Incarnation::parse).collect(),
             requests_handover: flag("handover"),
@@ -303,7 +301,7 @@ impl NodeStatus {
             partners: list("partners").filter_map(Partner::parse).collect(),
             is_volatile: flag("volatile"),
 
-            disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
+            disk: DiskCondition::parse(text("disk")?).unwrap_or(DiskCondition::StateFailed),
             is_misconf: flag("misconf"),
             slow_disks: list("slow-disks").filter_map(|id| id.parse().ok()).collect(),
             removals: Removals::parse(text("removals").unwrap_or_default()),

@@ -1,4 +1,4 @@
-//! The bytes of released versions, which must never change, and round trips of random messages.
+//! The messages of 0.3.0, which members exchange during an upgrade, and round trips of random ones.
 
 use super::*;
 use proptest::collection::vec;
@@ -9,14 +9,14 @@ use std::time::Duration;
 use tanist_resp::{Decoder, Proto, Reply, Value};
 use tanist_types::{BootCount, ConfigEpoch, Epoch, Id, Incarnation, LogEnd, LogPos};
 
-/// The status of a replica in commit 3cfcae8.
+/// The status of a replica.
 const RELEASED_STATUS: &str = "node-id=<a> run-id=<b> boot=2 group=g role=replica promised-epoch=7 \
     promised-leader=<c> accepted-epoch=6 last-epoch=5 offset=400 floor-epoch=4 floor-offset=300 voting=1 \
-    ex-primary-epoch=-1 config-version=0 replid=<d> link=up primary-host=::1 primary-port=6379 priority=90 \
-    majority=1 members=<a>+<e> quorum-commit=1 isolated=0 processes=<e>:3:<f>:6 handover=0 foreign-primary=1";
+    ex-primary-epoch=-1 replid=<d> link=up primary-host=::1 primary-port=6379 priority=90 \
+    majority=1 members=<a>+<e> quorum-commit=1 isolated=0 processes=<e>:3:<f>:6 handover=0 foreign-primary=1 \
+    restored=0 disk=append-only-failed misconf=1 newcomer=0 starting=0 incomplete=0 outdated=0";
 
-const REQUIRED_STATUS: &str =
-    "node-id=<a> run-id=<b> role=idle promised-epoch=7 accepted-epoch=6 last-epoch=5 offset=400 voting=0";
+const REQUIRED_STATUS: &str = "node-id=<a> run-id=<b> role=idle promised-epoch=7 accepted-epoch=6 last-epoch=5 offset=400 voting=0 disk=ok";
 
 /// Returns the id that consists of one hexadecimal digit.
 fn id<K>(digit: char) -> Id<K> {
@@ -62,7 +62,7 @@ fn parse_line(line: &str) -> Result<Request, BadRequest> {
 }
 
 #[test]
-fn released_status_is_parsed_and_new_fields_follow_its_fields() {
+fn status_is_parsed_and_written() {
     let released = NodeStatus {
         node_id: id('a'),
         run_id: id('b'),
@@ -79,7 +79,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         link: LinkState::Up,
         primary: Some(at("::1", 6379)),
         priority: 90,
-        majority: Some(true),
+        majority: true,
         witnesses: Vec::new(),
         dropped: None,
         seeks_witnesses: false,
@@ -99,8 +99,8 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         removals: Removals::default(),
         removal_key: None,
         moved: None,
-        disk: None,
-        is_misconf: false,
+        disk: DiskCondition::AppendOnlyFailed,
+        is_misconf: true,
         slow_disks: vec![],
         standing: Default::default(),
         readiness: Default::default(),
@@ -108,11 +108,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         earlier: Vec::new(),
     };
     assert_eq!(NodeStatus::parse(&status_reply(RELEASED_STATUS)), Some(released.clone()));
-    let current = NodeStatus { disk: Some(DiskCondition::AppendOnlyFailed), is_misconf: true, ..released };
-    let expected = format!(
-        "{RELEASED_STATUS} restored=0 disk=append-only-failed misconf=1 newcomer=0 starting=0 incomplete=0 outdated=0"
-    );
-    assert_eq!(written(&current, Proto::Resp2), status_reply(&expected));
+    assert_eq!(written(&released, Proto::Resp2), status_reply(RELEASED_STATUS));
 }
 
 #[test]
@@ -120,18 +116,20 @@ fn missing_values_of_a_status_have_their_placeholders() {
     let status = NodeStatus::parse(&status_reply(REQUIRED_STATUS)).unwrap();
     let expected = "node-id=<a> run-id=<b> boot=0 group= role=idle promised-epoch=7 promised-leader= \
         accepted-epoch=6 last-epoch=5 offset=400 floor-epoch=-1 floor-offset=-1 voting=0 ex-primary-epoch=-1 \
-        config-version=0 link=none primary-host= primary-port=0 priority=100 members= quorum-commit=0 isolated=0 \
-        processes= handover=0 foreign-primary=0 restored=0 misconf=0 newcomer=0 starting=0 incomplete=0 outdated=0";
+        link=none primary-host= primary-port=0 priority=100 majority=0 members= quorum-commit=0 isolated=0 \
+        processes= handover=0 foreign-primary=0 restored=0 disk=ok misconf=0 newcomer=0 starting=0 incomplete=0 outdated=0";
     assert_eq!(written(&status, Proto::Resp2), status_reply(expected));
 }
 
 #[test]
-fn status_of_other_versions_is_accepted() {
+fn unknown_fields_and_values_of_a_status_are_accepted() {
     let with = |more: &str| NodeStatus::parse(&status_reply(&format!("{REQUIRED_STATUS} {more}"))).unwrap();
     assert_eq!(with("colour=blue link=sideways"), with("priority=100"));
-    assert!(with("members=<a>").quorum_commit);
     assert_eq!(with("floor-epoch=4").floor, Some(end(4, u64::MAX)));
-    assert_eq!(with("disk=on-fire").disk, Some(DiskCondition::StateFailed));
+    assert_eq!(
+        NodeStatus::parse(&status_reply(&REQUIRED_STATUS.replace("=ok", "=on-fire"))).unwrap().disk,
+        DiskCondition::StateFailed
+    );
     let Value::Array(mut items) = status_reply(REQUIRED_STATUS) else { unreachable!() };
     items.extend([Value::Bulk("boot".into()), Value::Int(3)]);
     items.extend([Value::Bulk("ex-primary-epoch".into()), Value::Int(-1)]);
@@ -363,11 +361,11 @@ proptest! {
         (node_id, run_id, history, group) in (ids(), ids(), option::of(ids()), names()),
         (promised, accepted, log_end, floor) in (promises(), epochs(), ends(), option::of(ends())),
         (ex_primary, primary, members) in (option::of(epochs()), option::of(addresses()), option::of(vec(ids(), 1..4))),
-        (boot, priority, majority, flags) in any::<(u64, u32, Option<bool>, [bool; 11])>(),
+        (boot, priority, majority, flags) in any::<(u64, u32, bool, [bool; 11])>(),
         processes in vec((ids(), any::<u64>(), ids(), epochs()), 0..3),
         role in select(&["primary", "replica", "idle", "loading"][..]),
         link in select(&["up", "down", "none"][..]),
-        disk in option::of(select(&["ok", "recovered", "snapshot-failed", "append-only-failed", "state-failed"][..])),
+        disk in select(&["ok", "recovered", "snapshot-failed", "append-only-failed", "state-failed"][..]),
     ) {
         let [voting, commits, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf, is_newcomer, is_starting, is_incomplete, has_outdated_files] =
             flags;
@@ -376,8 +374,8 @@ proptest! {
             boot: BootCount(boot),
             role: NodeRole::parse(role).unwrap(),
             link: LinkState::parse(link).unwrap(),
-            disk: disk.map(|word| DiskCondition::parse(word).unwrap()),
-            quorum_commit: commits || members.is_some(),
+            disk: DiskCondition::parse(disk).unwrap(),
+            quorum_commit: commits,
             processes: processes.into_iter().map(incarnation).collect(),
             node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, is_misconf,

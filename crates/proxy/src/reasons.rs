@@ -50,7 +50,7 @@ pub(crate) fn of_rejection(why: Rejection) -> Reason {
     let cause = match why {
         Rejection::Unavailable => "the node is not the primary. The client can connect again",
         Rejection::Unsupported => {
-            "the new primary keeps no sessions: it runs Redis, Valkey or Tanist 0.1.0, or has never had a Tanist replica. The client can connect again"
+            "the new primary keeps no sessions: it runs Redis or Valkey, or has never had a Tanist replica. The client can connect again"
         }
         Rejection::LostWrites => {
             "the new primary lacks writes that the client may have seen. Quorum commit prevents that in a failover"

@@ -7,7 +7,7 @@
 //! | [`choose()`] | the sentinel that leads a failover | promote, wait or refuse |
 //! | [`next_members`] | a primary with quorum commit | the next list of members, or none |
 //!
-//! [`guesses`] has what they infer about Redis, Valkey and earlier versions, and the choice in a group with nodes of Redis or
+//! [`guesses`] has what they infer about Redis, Valkey and older files, and the choice in a group with nodes of Redis or
 //! Valkey, which cannot be fenced. [`forks`] and [`trust`] interpret the status of a
 //! node between failovers.
 //!

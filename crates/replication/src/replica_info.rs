@@ -87,7 +87,7 @@ pub struct ReplicaInfo {
     pub observer_name: Option<u32>,
     /// It is a Tanist node with `replica-priority 0`.
     pub has_priority_zero: bool,
-    /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
+    /// It is Redis 8 or later.
     pub reads_redis_8: bool,
     /// The strongest compression that it accepts, which includes the weaker ones.
     pub compression: Option<Codec>,
@@ -153,6 +153,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     }
     let group_of: Vec<String> = h.preconditions.group_of.iter().map(NodeId::to_string).collect();
     let mut capabilities = replconf![];
+    // A primary of 0.3.0 needs the last two.
     for name in ["eof", "psync2", "tanist", "witnesses", "rdb14"]
         .into_iter()
         .chain(h.offers_tail().then_some("difference"))
@@ -267,7 +268,7 @@ impl ReplicaInfo {
             b"psync2" => self.psync2 = true,
             b"tanist" => self.tanist = true,
             // Redis sends no version, but has had this capability since 8.0.
-            b"rdb14" | b"rdb-channel-repl" => self.reads_redis_8 = true,
+            b"rdb-channel-repl" => self.reads_redis_8 = true,
             b"difference" => self.tail = Tail::Offered,
             b"priority-zero" => self.has_priority_zero = true,
             b"lz4" => self.compression = self.compression.max(Some(Codec::Lz4)),
@@ -303,7 +304,7 @@ impl ReplicaInfo {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
         let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
         // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
-        if needs.stream_extras && (self.reads_redis_8 && self.tanist || is_backup) {
+        if needs.stream_extras && (self.tanist || is_backup) {
             Dialect::Redis
         } else if let Some(stated) = needs.of_redis.filter(|_| self.is_redis()) {
             stated

@@ -23,7 +23,7 @@ pub struct Served<'a> {
     /// The role of this node.
     pub sender: Sender,
     /// Its id.
-    pub node: Option<NodeId>,
+    pub node: NodeId,
     /// The identity of its data.
     pub identity: Option<Identity>,
     /// Replication ids of the log.

@@ -37,9 +37,9 @@ pub struct PrimaryState {
     pub end: LogPos,
     /// Its role.
     pub sender: Sender,
-    /// Its id. Older versions send none.
-    pub node: Option<NodeId>,
-    /// The identity of its data. Older versions send none.
+    /// Its id.
+    pub node: NodeId,
+    /// The identity of its data, if that has one.
     pub identity: Option<Identity>,
 }
 
@@ -50,8 +50,6 @@ pub enum Sender {
     Primary,
     /// It passes on a primary's log, and may be behind.
     Replica,
-    /// An older version, which sends no role and does not accept [`Ack::counted`].
-    Unknown,
 }
 
 /// The reply to `PSYNC`.
@@ -171,17 +169,12 @@ pub(crate) fn put_fenced(out: &mut Vec<u8>, promised: Epoch) {
 fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
     if let Some(PrimaryState { epoch, end, sender, node, identity }) = primary {
         let role = match sender {
-            Sender::Primary => " primary",
-            Sender::Replica => " replica",
-            Sender::Unknown => "",
+            Sender::Primary => "primary",
+            Sender::Replica => "replica",
         };
-        out.extend_from_slice(format!(" tanist {epoch} {end}{role}").as_bytes());
-        if let Some(node) = node.filter(|_| sender != Sender::Unknown) {
-            out.push(b' ');
-            out.extend_from_slice(&node.hex());
-            if let Some(identity) = identity {
-                out.extend_from_slice(format!(" {identity}").as_bytes());
-            }
+        out.extend_from_slice(format!(" tanist {epoch} {end} {role} {node}").as_bytes());
+        if let Some(identity) = identity {
+            out.extend_from_slice(format!(" {identity}").as_bytes());
         }
     }
 }
@@ -222,25 +215,14 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
 }
 
 fn parse_primary_state(words: &[&str]) -> Option<PrimaryState> {
-    match words {
-        ["tanist", epoch, end, rest @ ..] => {
-            let sender = match rest {
-                ["primary", ..] => Sender::Primary,
-                ["replica", ..] => Sender::Replica,
-                _ => Sender::Unknown,
-            };
-            let (epoch, end) = (Epoch(epoch.parse().ok()?), LogPos(end.parse().ok()?));
-            let identity = rest.get(2).and_then(|text| Identity::parse(text));
-            Some(PrimaryState {
-                epoch,
-                end,
-                sender,
-                identity,
-                node: rest.get(1).and_then(|id| id.parse().ok()),
-            })
-        }
-        _ => None,
-    }
+    let ["tanist", epoch, end, role, node, rest @ ..] = words else { return None };
+    Some(PrimaryState {
+        epoch: Epoch(epoch.parse().ok()?),
+        end: LogPos(end.parse().ok()?),
+        sender: if *role == "primary" { Sender::Primary } else { Sender::Replica },
+        node: node.parse().ok()?,
+        identity: rest.first().and_then(|text| Identity::parse(text)),
+    })
 }
 
 /// An acknowledgement from a replica.
@@ -264,8 +246,8 @@ pub struct Ack {
 
 /// BU1: a replica sends this while it is too busy to acknowledge. It has no reply.
 pub const BUSY_NOTICE: &[u8] = b"*3\r\n$8\r\nREPLCONF\r\n$11\r\ntanist-busy\r\n$1\r\n1\r\n";
-/// The reply to `REPLCONF tanist-pos`: `OK`, and a word for each feature that earlier versions lack.
-pub const FEATURES: &str = "OK subscriptions busy reads syncs candidates";
+/// The reply to `REPLCONF tanist-pos`: `OK`, and the features that a replica may use. Those of 0.3.0 need `busy` and `reads`.
+pub const FEATURES: &str = "OK busy reads candidates";
 
 /// Appends a `REPLCONF ACK` command.
 pub fn put_ack(out: &mut Vec<u8>, ack: Ack) {
@@ -394,16 +376,10 @@ mod tests {
 
     #[test]
     fn psync_replies_round_trip() {
-        let oldest = PrimaryState {
-            epoch: Epoch(4),
-            end: LogPos(99),
-            sender: Sender::Unknown,
-            node: None,
-            identity: None,
-        };
-        let older = PrimaryState { sender: Sender::Primary, ..oldest };
-        let current = PrimaryState { node: NodeId::parse(&id().hex()).ok(), ..older };
-        for primary in [Some(oldest), Some(older), Some(current), None] {
+        let node = NodeId::parse(&id().hex()).unwrap();
+        let state =
+            PrimaryState { epoch: Epoch(4), end: LogPos(99), sender: Sender::Primary, node, identity: None };
+        for primary in [Some(state), Some(PrimaryState { sender: Sender::Replica, ..state }), None] {
             let mut line = Vec::new();
             put_continue(&mut line, id(), true, primary);
             assert_eq!(

@@ -136,7 +136,7 @@ impl World {
             forks_after: None,
             identity: None,
             sender: tanist_replication::Sender::Primary,
-            node: None,
+            node: tanist_types::NodeId::from_bytes([7; 20]),
             epoch: Epoch(0),
             lineage: &store.lineage,
             backlog: &store.backlog,

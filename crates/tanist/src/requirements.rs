@@ -76,11 +76,7 @@ pub(crate) fn ask() -> Result<Requirements> {
             write!(stdout(), "{} [{}]: ", input.help(), needs.text(input))?;
             stdout().flush()?;
             let mut reply = String::new();
-            // Scripts for earlier versions have no reply to the last question.
-            ensure!(
-                stdin().read_line(&mut reply)? > 0 || input == Input::Reads,
-                "the input has ended before the last question"
-            );
+            ensure!(stdin().read_line(&mut reply)? > 0, "the input has ended before the last question");
             match if reply.trim().is_empty() { Ok(()) } else { needs.set(input, &reply) } {
                 Ok(()) => break,
                 Err(why) => print_result(format_args!("  {why}"))?,

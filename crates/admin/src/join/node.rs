@@ -214,10 +214,6 @@ impl LocalNode {
         if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && has_other_source(plan) {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
-        // A node of an earlier release takes a connection that has asked for its status for a sentinel's. It must know that an
-        // operator moves it, or it would count as a member of the group with the log that it has.
-        self.reconnect()?;
-        let node = &mut self.client;
         let Endpoint { host, port } = &plan.primary;
         if self.past != Past::Nothing {
             node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;

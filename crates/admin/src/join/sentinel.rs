@@ -41,8 +41,6 @@ pub(super) struct LocalSentinel {
     warnings: Vec<String>,
     /// The other sentinels of the group.
     others: Vec<OtherSentinel>,
-    /// Whether the nodes report `pick-policy majority`, which earlier sentinels do not list.
-    picks_by_majority: bool,
 }
 
 /// The sentinel of this host, running and protected.
@@ -51,7 +49,6 @@ pub(super) struct Started {
     /// The description of the group by the example in the packages, with the operator's changes.
     example: Fields,
     others: Vec<OtherSentinel>,
-    picks_by_majority: bool,
 }
 
 impl LocalSentinel {
@@ -62,8 +59,6 @@ impl LocalSentinel {
         listed: &[Endpoint],
         members: &mut Members,
     ) -> Result<LocalSentinel> {
-        let status = members.hosts.model(plan).and_then(|(_, node)| node.status.as_ref());
-        let picks_by_majority = status.is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
         let mut others = std::mem::take(&mut members.sentinels);
         service.separate_from(&mut others)?;
         others.retain(|other| other.group(&plan.name).is_some());
@@ -73,7 +68,7 @@ impl LocalSentinel {
         let mut ports = others.iter().map(|other| &other.address).filter(is_listed).map(|at| at.port);
         let port = ports.next().filter(|first| ports.all(|port| port == *first));
         let warnings = others.first_mut().map_or(Ok(Vec::new()), |model| service.copy(model, port))?;
-        Ok(LocalSentinel { service, warnings, others, picks_by_majority })
+        Ok(LocalSentinel { service, warnings, others })
     }
 
     /// Starts the service, sets the password, and removes the example, a mistyped primary, or a former group of the node.
@@ -100,12 +95,7 @@ impl LocalSentinel {
                 ))?;
             }
         }
-        Ok(Started {
-            client: own.client,
-            example,
-            others: self.others,
-            picks_by_majority: self.picks_by_majority,
-        })
+        Ok(Started { client: own.client, example, others: self.others })
     }
 }
 
@@ -263,8 +253,6 @@ impl Started {
             if settings.is_empty() && plan.origin != Origin::Existing {
                 settings.extend(recommended::TIMEOUTS.map(|(name, ms)| (name.to_owned(), ms.to_string())));
             }
-            settings
-                .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
             // The sentinels of an existing group show this setting only if they have it.
             if let Some(model) = model {
                 settings.remove("silent-after-milliseconds");

@@ -20,8 +20,8 @@ pub(super) fn subject_of(member: &Listing) -> Option<Removed> {
 }
 
 impl Leave {
-    /// Lets the primary log the removals that no sentinel has sent it. Returns `false` if it cannot: it is Redis, Valkey or an
-    /// earlier version, or the user lacks the permission.
+    /// Lets the primary log the removals that no sentinel has sent it. Returns `false` if it cannot: it is Redis or Valkey, or
+    /// the user lacks the permission.
     pub(super) fn log_departure(
         &self,
         group: &Group,

@@ -256,20 +256,16 @@ impl Process {
         };
         let own_port = locked.unwrap_or(running.main_port());
         let state_file = |port: u16| self.path(&format!("tanist-{port}.state"));
-        // Earlier versions record no setup.
-        let keeps_setup = |next: &ServerConfig| {
-            let names = |config: &ServerConfig| {
-                [&config.dbfilename, &config.appenddirname, &config.appendfilename].map(String::clone)
-            };
-            names(next) == names(running)
-                && fs::read_to_string(state_file(own_port)).is_ok_and(|text| text.contains("\nsetup "))
+        // A node finds the state file of another port if its data files keep their names.
+        let names = |config: &ServerConfig| {
+            [&config.dbfilename, &config.appenddirname, &config.appendfilename].map(String::clone)
         };
         // A node of a cluster finds its former ports in its map.
         let moved = edited.filter(|file| {
             file.seen.contains_key("port")
                 && !running.cluster_enabled
                 && !keeps_a_port(&file.config)
-                && !keeps_setup(&file.config)
+                && names(&file.config) != names(running)
         });
         state_file(moved.map_or(own_port, |file| file.config.main_port()))
             .try_exists()

@@ -13,11 +13,8 @@ use super::steps::Step;
 /// Divides all slots into this many ranges as `redis-cli` does, so that the backups of its clusters fit. That sums in single precision.
 pub fn even_layout(shards: usize) -> Vec<SlotSet> {
     let share = HashSlot::COUNT as f32 / shards as f32;
-    let start = |shard: usize| std::iter::repeat_n(share, shard).sum::<f32>().round() as usize;
-    divide(shards, |shard| if shard == shards { HashSlot::COUNT } else { start(shard) })
-}
-
-fn divide(shards: usize, start: impl Fn(usize) -> usize) -> Vec<SlotSet> {
+    let sum = |shard: usize| std::iter::repeat_n(share, shard).sum::<f32>().round() as usize;
+    let start = |shard: usize| if shard == shards { HashSlot::COUNT } else { sum(shard) };
     let range = |shard| HashSlot::all().take(start(shard + 1)).skip(start(shard)).collect();
     (0..shards).map(range).collect()
 }
@@ -38,11 +35,6 @@ impl Planner<'_> {
             bail!("{} is in a cluster with {}, which is not one of the given nodes", names[0], other.address);
         }
         let mut shards = self.shards();
-        // Version 0.1.0 rounded down, and may have begun or created this cluster.
-        let former = divide(layout.len(), |shard| shard * HashSlot::COUNT / layout.len());
-        let is_former = layout == even_layout(layout.len())
-            && shards.iter().any(|s| former.contains(&s.slots) && !layout.contains(&s.slots));
-        let layout = if is_former { &former } else { layout };
         shards.retain(|shard| shard.nodes.len() > 1 || !shard.slots.is_empty());
         if shards.len() > layout.len()
             || shards.iter().any(|s| !s.slots.is_empty() && !layout.contains(&s.slots))

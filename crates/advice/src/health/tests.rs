@@ -260,7 +260,7 @@ fn each_lack_is_named_with_its_remedy() {
         ("10.0.0.2:6379: min-replicas-to-write is 2", |g| set(g, 1, "min-replicas-to-write", "2")),
         ("pick-policy majority", |g| {
             g.nodes.pop();
-            status(g, 0).majority = Some(true);
+            status(g, 0).majority = true;
         }),
         ("`tanist leave 10.0.0.4:6379 --sentinel s:1 --tls`", |g| _ = members(g, "+++-")),
         ("1 of the 2 members", |g| _ = members(g, "++")),
@@ -531,7 +531,7 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
             info(&mut all, index).lacks_majority = letter == 'c';
             let status = status(&mut all, index);
             status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
-            (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
+            (status.voting, status.majority) = ("pcvn".contains(letter), needs_majority);
             status.floor = (!status.voting).then_some(WHOLE_EPOCH);
             status.readiness = Readiness::new(letter == 'l', "we".contains(letter));
             status.log_end.pos.0 = u64::from(letter == 'w');

@@ -62,7 +62,7 @@ struct State {
     shards: BTreeMap<String, (Shard, Instant)>,
     marks: Fingerprint,
     /// The names of the backups on the primaries.
-    backups: Vec<Option<u32>>,
+    backups: Vec<u32>,
     is_layout_requested: bool,
     /// Whether something has happened that may come with a new claim.
     is_claim_in_doubt: bool,

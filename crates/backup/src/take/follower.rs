@@ -209,7 +209,6 @@ impl Follower<'_> {
         let (Shared { health, account, .. }, primary) = (self.shared, &shard.primary);
         let mut link = connect(account, primary, REPLY_TIMEOUT)?;
         observe(&mut link, primary)?;
-        // Earlier releases lack this option.
         link.client().call(&["REPLCONF", Observer::NAME, &self.shared.number.to_string()])?;
         let (settings, renames) = Settings::of(link.client())?;
         segmenter.add_settings(settings.databases(), renames);
@@ -285,7 +284,7 @@ fn observe(link: &mut Link, primary: &str) -> Result<()> {
     let request = ["REPLCONF", "capa", "psync2", Observer::OPTION, Observer::Backup.word()];
     match link.client().request(&request) {
         Err(error) if error.to_string().contains("Unrecognized REPLCONF") => bail!(
-            "{primary} cannot send its log to a backup: Redis, Valkey and earlier releases of Tanist lack that. Leave out \
+            "{primary} cannot send its log to a backup: Redis and Valkey lack that. Leave out \
              --follow, or upgrade it"
         ),
         reply => reply.map(drop).with_context(|| format!("{primary} refuses REPLCONF")),

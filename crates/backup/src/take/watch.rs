@@ -43,8 +43,7 @@ impl Watch {
             .retain(|id, log| shards.iter().any(|shard| shard.id == *id && shard.info.log.end.id == log.id));
         let mut is_connected = false;
         for Shard { id, info, .. } in shards {
-            // A primary or a backup of an earlier release has no names.
-            let own = info.backups.iter().filter(|backup| backup.name.is_none() || backup.name == name);
+            let own = info.backups.iter().filter(|backup| Some(backup.name) == name);
             let (stored, end) = (own.map(|backup| backup.offset).max(), &info.log.end);
             is_connected |= stored.is_some();
             let new =
@@ -95,8 +94,7 @@ mod tests {
         let mut observe = |second, end, backups: &[(u32, u64)]| {
             let mut info = Info::default();
             info.log.end.offset = end;
-            info.backups =
-                backups.iter().map(|&(name, offset)| Backup { name: Some(name), offset }).collect();
+            info.backups = backups.iter().map(|&(name, offset)| Backup { name, offset }).collect();
             let shard =
                 Shard { id: String::new(), primary: String::new(), info, replicas: Vec::new(), slots: None };
             (watch.observe(&[shard], Some(1), start + Duration::from_secs(second)), watch.newest().is_some())

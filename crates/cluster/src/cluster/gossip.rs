@@ -8,9 +8,8 @@ use super::{Cluster, IpSource};
 use crate::bus::{Action, Direction, Ends, FOREIGN, Level, Link, LinkId, Stage};
 use crate::health::Condition;
 use crate::map::{Ban, MAX_NODES};
-use crate::message::{Message, Purpose, Repair};
+use crate::message::{Message, Purpose};
 use crate::record::Record;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 use tanist_sentinel_core::LinkLoss;
@@ -176,14 +175,11 @@ impl Cluster {
             (Purpose::Meet, Message::Refused(why)) => return Err(why),
             (Purpose::Control, Message::Record(record)) => self.merge_record(*record, now),
             (Purpose::Control, Message::Ban(node, ban)) => self.merge_ban(node, ban, now),
-            (Purpose::Control, Message::Ping { digest, suspects, repair }) => {
+            (Purpose::Control, Message::Ping { digest, suspects }) => {
                 self.remind_before_pong(id, other.node);
                 let own = self.digest();
-                match repair {
-                    _ if digest == own => self.bus.send(id, [self.pong_message(own)]),
-                    Repair::Inventory => self.bus.send(id, [self.inventory()]),
-                    Repair::Everything => self.send_missing(id, direction, &BTreeSet::new()),
-                }
+                let reply = if digest == own { self.pong_message(own) } else { self.inventory() };
+                self.bus.send(id, [reply]);
                 if self.health.note_suspects(other.node, &suspects, now.mono) {
                     self.evaluate();
                 }
@@ -196,9 +192,9 @@ impl Cluster {
             (Purpose::Move, Message::Transfer(transfer)) => {
                 self.transfer_received(id, other.node, transfer, now)?
             }
-            (Purpose::Control, Message::Pong { offset, ability, .. }) if direction == Direction::Dialed => {
+            (Purpose::Control, Message::Pong { offset, .. }) if direction == Direction::Dialed => {
                 let contact = self.health.contacts.entry(other.node);
-                contact.and_modify(|contact| (contact.offset, contact.ability) = (offset, Some(ability)));
+                contact.and_modify(|contact| contact.offset = offset);
                 self.pong(id, other.node, now)
             }
             (Purpose::Messages, Message::Publish { audience, channel, payload }) => {
@@ -294,7 +290,7 @@ impl Cluster {
         self.health.await_reply(node, now);
         let Some(id) = self.bus.control_link(node) else { return };
         let suspects = self.health.suspects().collect();
-        self.bus.send(id, [Message::Ping { digest: self.digest(), suspects, repair: Repair::Inventory }]);
+        self.bus.send(id, [Message::Ping { digest: self.digest(), suspects }]);
         let deadline = now.mono + self.settings.link_timeout();
         self.bus.links.entry(id).and_modify(|link| link.deadline = link.deadline.min(deadline));
         self.bus

@@ -4,7 +4,7 @@
 use super::Cluster;
 use crate::bus::{Direction, LinkId};
 use crate::map::Ban;
-use crate::message::{Ability, Digest, Message, VersionId};
+use crate::message::{Digest, Message, VersionId};
 use crate::record::Record;
 use crate::witnesses::number;
 use std::collections::BTreeSet;
@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     pub(super) fn pong_message(&self, digest: Digest) -> Message {
-        Message::Pong { digest, offset: self.member.offset, ability: Ability::ShardMessages }
+        Message::Pong { digest, offset: self.member.offset }
     }
 
     pub(super) fn inventory(&self) -> Message {

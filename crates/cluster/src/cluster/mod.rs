@@ -13,7 +13,7 @@ use crate::bus::{Action, Bus, Level};
 
 use crate::health::{Availability, Contact, Health, Stalemate};
 use crate::map::Map;
-use crate::message::{Ability, Audience, Message};
+use crate::message::{Audience, Message};
 use crate::moves::Moves;
 use crate::nodes_file::{self, Author, FileError};
 use crate::outdated::Outdated;
@@ -240,12 +240,6 @@ impl Cluster {
     #[must_use]
     pub fn connections(&self) -> usize {
         self.bus.links.len() + self.sentinels.connections()
-    }
-
-    /// Whether all nodes of this shard deliver messages for [`Audience::Shard`].
-    #[must_use]
-    pub fn can_publish_to_shard(&self) -> bool {
-        !self.map.own_shard().nodes.iter().any(|id| self.health.lacks(*id, Ability::ShardMessages))
     }
 
     /// Sends a published message to the other nodes. Those that are not connected miss it.

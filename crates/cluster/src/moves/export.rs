@@ -261,13 +261,7 @@ impl Cluster {
         self.bus.keep(export.link);
         self.send_transfer(
             export.link,
-            Transfer::Offer(Box::new(Offer {
-                handover,
-                job: export.job,
-                all,
-                safety,
-                clock: Some(now.wall()),
-            })),
+            Transfer::Offer(Box::new(Offer { handover, job: export.job, all, safety, clock: now.wall() })),
         );
         export.stage = Stage::Offered;
     }

@@ -98,7 +98,7 @@ impl Cluster {
         import.iter_mut().for_each(|import| import.last_message = now.mono);
         match (transfer, import) {
             (Transfer::Offer(offer), None) if !is_queued => {
-                let lead = offer.clock.map_or(0, |there| now.wall().0.saturating_sub(there.0));
+                let lead = now.wall().0.saturating_sub(offer.clock.0);
                 term.offers.push_back(Offered { link, from, offer, since: now.mono, lead });
                 self.bus.keep(link);
             }

@@ -4,7 +4,6 @@ use super::message::{Notice, Offer};
 use crate::admin::Refusal;
 use crate::bus::{Action, Level};
 use crate::cluster::Cluster;
-use crate::message::Ability;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_types::{Id, Mono, NodeId, Now, ShardId, SlotSet, UnixMs};
@@ -162,13 +161,14 @@ impl Cluster {
     /// Checks that this node and another one are primaries that can move slots. Returns the shard of the other one.
     pub(super) fn check_peer(&self, peer: NodeId) -> Result<ShardId, Refusal> {
         let record = self.map.record(peer).ok_or(Refusal::UnknownNode(peer))?;
-        let mut nodes = self.map.shard_of(record).nodes.iter().chain(&self.map.own_shard().nodes);
-        match nodes.find(|id| self.health.lacks(**id, Ability::Moves)) {
-            _ if !self.leads() => Err(Refusal::ReplicaAsMover),
-            _ if !self.map.leads(record) => Err(Refusal::ReplicaAsOwner),
-            _ if record.shard == self.map.own.shard => Err(Refusal::SameShard),
-            Some(earlier) => Err(Refusal::CannotMove(*earlier)),
-            None => Ok(record.shard),
+        if !self.leads() {
+            Err(Refusal::ReplicaAsMover)
+        } else if !self.map.leads(record) {
+            Err(Refusal::ReplicaAsOwner)
+        } else if record.shard == self.map.own.shard {
+            Err(Refusal::SameShard)
+        } else {
+            Ok(record.shard)
         }
     }
 

@@ -118,7 +118,7 @@ pub(crate) struct Ledger {
     pub(crate) released: Option<Handover>,
     /// The slots whose keys are being deleted.
     pub(crate) stale: SlotSet,
-    /// The stale slots whose deletion must not begin yet, once for each target. Earlier versions ignore this.
+    /// The stale slots whose deletion must not begin yet, once for each target.
     pub(crate) kept: Vec<Kept>,
     /// The generation with which the shard has last received each slot.
     pub(crate) gained: Claims,

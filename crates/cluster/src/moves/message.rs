@@ -19,8 +19,8 @@ pub(crate) struct Offer {
     pub(crate) job: JobId,
     pub(crate) all: SlotSet,
     pub(crate) safety: Safety,
-    /// The time of the source. Earlier versions do not send it.
-    pub(crate) clock: Option<UnixMs>,
+    /// The time of the source.
+    pub(crate) clock: UnixMs,
 }
 
 /// How a shard keeps its keys.
@@ -66,7 +66,7 @@ pub(crate) enum Transfer {
 pub(crate) enum Durability {
     /// It may: the append-only file of the target has them, or the target keeps no files.
     Final,
-    /// Not before the next snapshot of the target. Earlier versions neither send nor read this.
+    /// Not before the next snapshot of the target.
     AwaitsSnapshot,
 }
 
@@ -117,7 +117,7 @@ impl Transfer {
                 let flags = [safety.has_quorum_commit, safety.has_replica, safety.has_file]
                     .map(|flag| flag.to_string());
                 let mut words = [[handover.to_string(), job.to_string(), all.to_string()], flags].concat();
-                words.extend(clock.map(|at| at.0.to_string()));
+                words.push(clock.0.to_string());
                 encode(out, "OFFER", &words);
             }
             Transfer::Accept(generation) => encode(out, "ACCEPT", &[generation.0.to_string()]),
@@ -169,7 +169,7 @@ pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
                 has_replica: parsed(word(6))?,
                 has_file: parsed(word(7))?,
             },
-            clock: parsed(word(8)).map(UnixMs),
+            clock: UnixMs(parsed(word(8))?),
         }))),
         b"ACCEPT" => Message::Transfer(Transfer::Accept(Generation(parsed(word(2))?))),
         b"ABORT" => Message::Transfer(Transfer::Abort(reason(2)?)),

@@ -60,7 +60,7 @@ pub struct SideTallies {
 pub struct Report {
     /// The fault.
     pub fault: Fault,
-    /// Name and version of the server, such as `tanist 0.1.0`.
+    /// Name and version of the server, such as `tanist 0.4.0`.
     pub version: String,
     /// Whether `COORDINATED` was sent.
     pub coordinated: bool,

@@ -71,8 +71,6 @@ pub(crate) struct Repeated {
 /// Whether a write can wait for a confirmation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Confirmations {
-    /// No: this is a proxy of version 0.2.0, which confirms only before a command.
-    Unsupported,
     Available,
     /// A write waits until the stream is confirmed up to here. That has no time limit, because only the proxy can tell a slow
     /// client or a thin link from one that is stuck.
@@ -125,7 +123,7 @@ impl Attachment {
             stage,
             repeated: Repeated::default(),
             spans_shards: false,
-            confirmations: Confirmations::Unsupported,
+            confirmations: Confirmations::Available,
             tail: Vec::new(),
             start: offset,
             sealed: offset,
@@ -138,18 +136,10 @@ impl Attachment {
         }
     }
 
-    /// Records that the proxy sends `TANIST CONFIRM`.
-    pub(crate) fn expect_confirmations(&mut self) {
-        if self.confirmations == Confirmations::Unsupported {
-            self.confirmations = Confirmations::Available;
-        }
-    }
-
     /// Appends a frame to the stream.
     #[inline]
     pub(crate) fn push(&mut self, frame: Frame<'_>) {
-        let is_unknown = matches!(frame, Frame::Place(_)) && self.confirmations == Confirmations::Unsupported;
-        if self.stage != Stage::Restoring && !is_unknown {
+        if self.stage != Stage::Restoring {
             frame.put(&mut self.tail);
         }
     }
@@ -209,7 +199,7 @@ impl Attachment {
         match self.confirmations {
             Confirmations::Available => has_gap || self.sent - self.confirmed > MAX_UNCONFIRMED,
             Confirmations::Asked { .. } => true,
-            Confirmations::Unsupported | Confirmations::Received | Confirmations::Waived { .. } => false,
+            Confirmations::Received | Confirmations::Waived { .. } => false,
         }
     }
 

@@ -127,9 +127,7 @@ impl Node {
         };
         let is_local = || match command.full_name {
             "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot) && !session.is_routed(),
-            "spublish" => {
-                self.is_replica() && cluster.core.is_in_own_shard(slot) && cluster.core.can_publish_to_shard()
-            }
+            "spublish" => self.is_replica() && cluster.core.is_in_own_shard(slot),
             // Tools may name keys that have moved already. Any that are here would replace newer ones, or revive deleted ones.
             "migrate" => {
                 cluster.core.is_open(slot)

@@ -126,9 +126,9 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
-        let (is_tanist, is_member) = (up.sender() == Sender::Primary, self.repl.shares_data(&self.log));
+        let (is_tanist, is_member) = (up.leads_to_tanist_primary(), self.repl.shares_data(&self.log));
         let tolerance = Tolerance::of_stream(&self.config, is_tanist, is_member);
-        let is_foreign = up.sender() == Sender::Unknown;
+        let is_foreign = up.primary_state().is_none();
         up.take_commands(bytes, now, |applier, batch, buf| {
             (applier.tolerance, applier.is_foreign) = (tolerance, is_foreign);
             self.apply_batch(applier, batch, buf, now, outs)
@@ -149,9 +149,6 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
-        if !matches!(item, Incoming::Send(_) | Incoming::Failed(_)) {
-            self.proxied.subscribers.note_entries(up.link.is_early_tanist);
-        }
         match item {
             Incoming::Continue { .. } if self.repl.copy.stalls.is_stalled() => {
                 return Err(LinkFault::Protocol("+CONTINUE instead of the requested snapshot"));

@@ -1,4 +1,4 @@
-//! Passes the scripts of a primary on to its replicas and files, as notes that Redis, Valkey and earlier versions ignore.
+//! Passes the scripts of a primary on to its replicas and files, as notes that Redis and Valkey ignore.
 
 use crate::node::Node;
 use tanist_scripting::Sources;

@@ -7,9 +7,7 @@ use crate::clients::attachment::SessionKey;
 use crate::clients::pubsub::{Pubsub, Subscription};
 use crate::clients::session::SessionId;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
-use std::ops::Range;
 use std::time::Duration;
-use tanist_protocol::session::HOLD;
 use tanist_types::{LogPos, Mono};
 
 /// Begins the argument of the `PING` that describes one subscription.
@@ -48,18 +46,6 @@ pub(crate) struct Subscribers {
     unlogged: BTreeSet<(SessionKey, OwnedTopic)>,
     /// The sessions that are counted without a connection, and until when.
     absent: BTreeMap<SessionKey, Mono>,
-    early: EarlyPrimary,
-}
-
-/// A primary of version 0.2.0 has logged no subscriptions, so its subscribers must be taken at their word.
-#[derive(Debug, Default)]
-enum EarlyPrimary {
-    #[default]
-    None,
-    /// The last entries have come from one.
-    Followed,
-    /// This node has succeeded one with these entries. No proxy holds its clients for longer than `until`.
-    Succeeded { entries: Range<LogPos>, until: Mono },
 }
 
 impl Subscribers {
@@ -83,7 +69,7 @@ impl Subscribers {
     /// Removes all subscriptions, because those of a snapshot follow.
     pub(crate) fn clear(&mut self, pubsub: &mut Pubsub) {
         self.forget_absent(pubsub);
-        *self = Subscribers { early: std::mem::take(&mut self.early), ..Subscribers::default() };
+        *self = Subscribers::default();
     }
 
     fn get(&self, session: SessionKey, (kind, name): Topic<'_>) -> Option<Span> {
@@ -184,34 +170,12 @@ impl Subscribers {
     /// Returns from which position on a session gets the messages of a topic, if it `claims` those after a position. Returns
     /// `None` if the log does not show that it had subscribed.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn resumes_at(
-        &self,
-        session: SessionKey,
-        topic: Topic<'_>,
-        claims: LogPos,
-        now: Mono,
-    ) -> Option<LogPos> {
-        let logged = self.get(session, topic).map(|span| span.since.max(claims));
-        let is_early = matches!(&self.early, EarlyPrimary::Succeeded { entries, until }
-            if now < *until && (entries.start..=entries.end).contains(&claims));
-        logged.or(is_early.then_some(claims))
+    pub(crate) fn resumes_at(&self, session: SessionKey, topic: Topic<'_>, claims: LogPos) -> Option<LogPos> {
+        self.get(session, topic).map(|span| span.since.max(claims))
     }
 
-    /// Records whether the entries that a replica receives come from a primary that logs no subscriptions.
-    #[inline]
-    pub(crate) fn note_entries(&mut self, is_early: bool) {
-        self.early = if is_early { EarlyPrimary::Followed } else { EarlyPrimary::None };
-    }
-
-    /// Records that this node is promoted after a primary with these entries.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn note_promoted(&mut self, entries: Range<LogPos>, now: Mono) {
-        let is_early = matches!(self.early, EarlyPrimary::Followed);
-        self.early = if is_early {
-            EarlyPrimary::Succeeded { entries, until: now + HOLD }
-        } else {
-            EarlyPrimary::None
-        };
+    /// Records that this node is promoted.
+    pub(crate) fn note_promoted(&mut self) {
         self.unlogged.clear();
     }
 
@@ -316,7 +280,7 @@ mod tests {
                 assert!(all.memory <= MAX_MEMORY);
             }
         }
-        let resumes = |session| all.resumes_at(session, news, LogPos(5), Mono::ZERO).is_some();
+        let resumes = |session| all.resumes_at(session, news, LogPos(5)).is_some();
         assert_eq!([small, churning, greedy].map(resumes), [true, true, false]);
         all.expire(LogPos(9));
         assert_eq!(all.memory, all.sessions.values().map(size).sum::<usize>());

@@ -44,7 +44,7 @@ impl Repl {
     /// What this node can send to replicas.
     pub(crate) fn served<'a>(&self, log: &'a Log) -> Served<'a> {
         let sender = if self.is_replica() { Sender::Replica } else { Sender::Primary };
-        let (node, identity) = (Some(self.election.durable().node), self.election.durable().log.identity);
+        let (node, identity) = (self.election.durable().node, self.election.durable().log.identity);
         Served {
             epoch: self.election.epoch(),
             sender,

@@ -7,7 +7,7 @@ use crate::commit::Copies;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
-use tanist_replication::{LogEnd, Sender};
+use tanist_replication::LogEnd;
 use tanist_types::{LogPos, Now};
 
 impl Repl {
@@ -61,7 +61,7 @@ impl Repl {
         if self.is_replica() && !self.is_fresh_replica() {
             return;
         }
-        let is_respected = self.role.upstream().is_none_or(|up| up.sender() == Sender::Primary);
+        let is_respected = self.role.upstream().is_none_or(|up| up.leads_to_tanist_primary());
         if !self.copy.counts_synced || !is_respected || !log.has_members() {
             self.election.stop_relying_on_disk();
         } else if let Some(pos) = log.file.durable()

@@ -154,7 +154,7 @@ impl Repl {
                 .filter(|up| up.link.is_streaming())
                 .map(|up| now.since(up.link.last_seen())),
             priority: self.priority(config),
-            majority: Some(durable.vote.majority),
+            majority: durable.vote.majority,
             members: log.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),
             witnesses: log.members().map_or_else(Vec::new, |members| members.witnesses().to_vec()),
             dropped: log.members().and_then(Members::dropped),
@@ -178,7 +178,7 @@ impl Repl {
             partners: self.reported_partners(log),
             is_volatile: !config.has_persistence(),
 
-            disk: Some(self.disk.condition()),
+            disk: self.disk.condition(),
             is_misconf: self.disk.writes.are_refused(),
             slow_disks: commit.in_sync.slow_disks.clone(),
             removals: self.election.removals(),

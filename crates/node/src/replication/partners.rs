@@ -35,7 +35,7 @@ impl Repl {
         }
         let upstream = self.role.upstream().filter(|up| up.link.is_streaming());
         let primary = upstream
-            .and_then(|up| Some(Partner { id: up.primary_state()?.node?, address: up.address.clone() }));
+            .and_then(|up| Some(Partner { id: up.primary_state()?.node, address: up.address.clone() }));
         let replicas = self.replicas.links.attached().filter_map(|(_, link)| partner_at(link));
         let linked = Vec::from_iter(primary.into_iter().chain(replicas));
         // An unknown node at the address of a partner has replaced it, as after the loss of a disk.

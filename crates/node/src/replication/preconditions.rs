@@ -22,7 +22,7 @@ impl Repl {
         }
         if self.last_seen.has_tanist_sentinel || self.election.durable().contacts.followed.is_some() {
             let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
-            self.election.note_followed(primary.and_then(|state| state.node));
+            self.election.note_followed(primary.map(|state| state.node));
         }
     }
 

@@ -8,7 +8,7 @@ use super::{Repl, Upstream};
 use crate::clients::session::SessionId;
 use std::time::Duration;
 use tanist_config::choice::ReplicaReads;
-use tanist_replication::{ReadNotice, ReadNumber, ReadRequest, Sender};
+use tanist_replication::{ReadNotice, ReadNumber, ReadRequest};
 use tanist_types::{LogPos, Mono, UnixMs};
 
 /// After a longer time between two ticks, this node has been busy, and an answer may be unread.
@@ -160,9 +160,9 @@ impl Reads {
 }
 
 impl Upstream {
-    /// Whether the other node answers requests for reads. Only a primary of this version or a later one does.
+    /// Whether the other node answers requests for reads.
     pub(crate) fn answers_reads(&self) -> bool {
-        self.link.takes_read_requests && self.sender() == Sender::Primary && !self.copies_back()
+        self.leads_to_tanist_primary() && !self.copies_back()
     }
 }
 

@@ -102,7 +102,7 @@ impl Repl {
         if let Some((former, found)) = &moved {
             self.election.replace_observed_primary(former.clone(), found);
         }
-        self.election.note_followed(up.primary_state().and_then(|primary| primary.node));
+        self.election.note_followed(up.primary_state().map(|primary| primary.node));
         moved.map(|(_, found)| found)
     }
 

@@ -172,7 +172,7 @@ impl Node {
             self.restart_file(now, outs);
         }
 
-        self.proxied.subscribers.note_promoted(self.log.lineage.current().start..self.log.end(), now.mono);
+        self.proxied.subscribers.note_promoted();
         self.proxied.arrivals.expect(now.mono);
         let id = draw_id(&mut self.rng);
         self.log.begin_segment(id, epoch);

@@ -17,7 +17,7 @@ use tanist_types::{GroupId, NodeId, RunId};
 /// Maximum number of subjects in a list. Beyond it, the oldest removals are dropped.
 pub const MAX_REMOVALS: usize = 128;
 
-/// Begins the argument of the `PING` with a list. Redis, Valkey and earlier versions ignore it.
+/// Begins the argument of the `PING` with a list. Redis and Valkey ignore it.
 const PREFIX: &str = "TANIST-REMOVALS:";
 
 /// The subject of a removal.

@@ -55,7 +55,11 @@ impl Scene {
         self.sent_to(shard);
         self.receive(
             shard,
-            &[Frame::Attached { history: Id::from_bytes([0; 20]), end: LogPos::ZERO, client: None }],
+            &[Frame::Attached {
+                history: Id::from_bytes([0; 20]),
+                end: LogPos::ZERO,
+                client: tanist_protocol::session::ClientId(1),
+            }],
         );
     }
 

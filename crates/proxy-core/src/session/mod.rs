@@ -104,7 +104,7 @@ pub struct Session {
     /// When the client has last sent a command while none was unanswered, and when the last reply has arrived.
     asked_at: Mono,
     answered_at: Mono,
-    /// Its id, if the last node has sent one.
+    /// Its id, once a node has accepted it.
     client_id: Option<ClientId>,
     probation: Probation,
     /// Number of replies that have arrived after the client has abandoned them.
@@ -252,7 +252,7 @@ impl Session {
                 Frame::Checkpoint(checkpoint) => self.complete_unit(checkpoint, now),
                 Frame::Attached { history, end, client } if self.link == Link::Attaching => {
                     self.check_repetition(history, suspects, now).map_err(Interruption::Ended)?;
-                    self.client_id = client;
+                    self.client_id = Some(client);
                     self.attached((history, end), now)?
                 }
                 Frame::Rejected(why) => return Err(Interruption::Rejected(why)),
@@ -353,10 +353,9 @@ impl Session {
         self.stream.set_awaited(false);
         let (confirm, out) =
             (Confirm { token: self.token, received, further: Further::Soon }, self.for_node.back());
-        match (self.client_id, &self.routed) {
-            (None, _) => {}
-            (Some(_), None) => confirm.put(out),
-            (Some(_), Some(_)) => confirm.put_for_shard(out),
+        match self.routed {
+            None => confirm.put(out),
+            Some(_) => confirm.put_for_shard(out),
         }
         self.for_node.back().extend(commands);
         self.link = Link::Attached;
@@ -410,7 +409,7 @@ impl Session {
     /// Returns when the shell must call [`Session::take_confirmation`].
     #[must_use]
     pub fn confirmation_due(&self) -> Option<Mono> {
-        self.stream.due().filter(|_| self.link == Link::Attached && self.client_id.is_some())
+        self.stream.due().filter(|_| self.link == Link::Attached)
     }
 
     /// Returns the confirmation for the proxy's own connection to the primary.

@@ -18,7 +18,7 @@ fn receive(
 }
 
 fn attached(primary: u8) -> Frame<'static> {
-    Frame::Attached { history: ReplId::from_bytes([primary; 20]), end: LogPos::ZERO, client: Some(CLIENT) }
+    Frame::Attached { history: ReplId::from_bytes([primary; 20]), end: LogPos::ZERO, client: CLIENT }
 }
 
 fn attach(session: &mut Session, now: Mono) -> Result<(), Interruption> {

@@ -185,7 +185,7 @@ fn warning(membership: Membership) -> Option<&'static str> {
 fn explain(error: &str) -> String {
     let remedy = match error.split(' ').next() {
         _ if error.starts_with("ERR unknown") => {
-            return "it runs Redis, Valkey or Tanist 0.2.0, so the proxy cannot serve its slots. Upgrade it"
+            return "it runs Redis or Valkey, so the proxy cannot serve its slots. Replace it by Tanist"
                 .to_owned();
         }
         _ if error.contains("cluster support disabled") => " For a group, name its sentinels with --sentinel",

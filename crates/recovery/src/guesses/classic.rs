@@ -168,7 +168,7 @@ impl ClassicGroup<'_> {
     }
 
     /// Returns whether a replica was in sync until the failure. One that was cut off notices the loss of its link only when it
-    /// is back. Earlier versions of Tanist count the time without a link from their start.
+    /// is back.
     fn was_in_sync(&self, n: &ClassicNode<'_>) -> bool {
         let has_synced = if n.is_tanist { n.was_linked } else { !n.has_never_synced() };
         let is_recent = has_synced && n.link_down_secs <= self.primary.down_for.as_secs() as i64 + LINK_SLACK;

@@ -224,7 +224,9 @@ fn node_that_others_rely_on_leads_at_once_only_for_an_operator() {
         let is_in_shard = facts.shard.is_some() && facts.stored_shard != StoredShard::None;
         let is_allowed = match start.role {
             _ if facts.log.is_to_be_restored => start.role == Role::Restore,
-            Role::Standalone => !facts.stored.has_dependents() && facts.config.primary.is_none(),
+            Role::Standalone | Role::Newcomer => {
+                !facts.stored.has_dependents() && facts.config.primary.is_none()
+            }
             Role::Restore | Role::ServeBackup => {
                 matches!(facts.log.files, Files::Replaced | Files::Cut)
                     && facts.stored.role == DurableRole::Primary

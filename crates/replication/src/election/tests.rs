@@ -95,7 +95,7 @@ impl World {
         let primary = Some(PrimaryState {
             identity: None,
             sender: crate::Sender::Primary,
-            node: None,
+            node: tanist_types::NodeId::from_bytes([7; 20]),
             epoch: Epoch(epoch),
             end: LogPos(end),
         });
@@ -632,7 +632,7 @@ fn b11_generation_and_not_the_epoch_decides_whether_a_member_keeps_its_vote() {
             epoch: Epoch(epoch),
             end: LogPos(900),
             sender: crate::Sender::Primary,
-            node: None,
+            node: tanist_types::NodeId::from_bytes([7; 20]),
             identity: Some(identity),
         };
         w.election.attach(Some(primary), AttachKind::LoadAside, w.log_end(), RequestId(1)).unwrap();

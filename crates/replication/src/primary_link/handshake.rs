@@ -68,7 +68,7 @@ pub(super) enum Expect {
     Auth,
     /// Any reply is accepted: an older primary does not support this option.
     Any,
-    /// Only Tanist accepts this option, and from 0.3.0 on its reply is more than `OK`.
+    /// Only Tanist accepts this option, with [`crate::FEATURES`]. Versions before 0.3.0 reply only `OK`.
     Epochs,
     /// OB1: a primary that ignored this option would count the observer as a replica.
     Observer,

@@ -114,6 +114,12 @@ pub enum LinkFault {
     /// The other server has refused the option of an observer, or is not Tanist.
     #[error("it does not serve a standby, so this node copies nothing from it: {0}")]
     NoObservers(String),
+    /// The primary runs a version that this one does not work with.
+    #[error(
+        "it runs a version of Tanist before 0.3.0. Upgrade all hosts to 0.3.0 first, or stop the whole group and start it with \
+         this version"
+    )]
+    TooOld,
     /// The primary is not ready, for example because it is loading.
     #[error("the primary is not ready: {0}")]
     NotNow(String),
@@ -195,15 +201,7 @@ pub struct PrimaryLink {
     may_sync: bool,
     /// The primary accepts acknowledgements. An old one would write replies to them into its log.
     takes_acks: bool,
-    /// The primary runs Tanist 0.2.0 or earlier, so its log lacks the subscriptions of proxies.
-    pub is_early_tanist: bool,
-    /// The primary accepts [`wire::BUSY_NOTICE`].
-    pub takes_busy_notices: bool,
-    /// The other node knows [`crate::ReadRequest`].
-    pub takes_read_requests: bool,
-    /// The primary accepts the times of syncs in acknowledgements.
-    pub takes_sync_times: bool,
-    /// The primary accepts `REPLCONF tanist-candidate`.
+    /// The primary accepts `REPLCONF tanist-candidate`, and the times of syncs in acknowledgements. One of 0.3.0 does not.
     pub takes_candidacy: bool,
     /// Since when the link is not streaming.
     pub(crate) down_since: Option<Mono>,
@@ -229,10 +227,6 @@ impl PrimaryLink {
             attached: false,
             may_sync: true,
             takes_acks: true,
-            is_early_tanist: false,
-            takes_busy_notices: false,
-            takes_read_requests: false,
-            takes_sync_times: false,
             takes_candidacy: false,
             down_since: Some(now),
         }
@@ -319,7 +313,7 @@ impl PrimaryLink {
         let by_position = handshake.restore || matches!(handshake.request, PsyncRequest::TakeOver { .. });
         self.may_sync = !by_position && handshake.observer.is_none();
         self.takes_acks = true;
-        (self.takes_busy_notices, self.takes_read_requests, self.takes_candidacy) = (false, false, false);
+        self.takes_candidacy = false;
         self.state = State::Replies { expected, request: handshake.request };
         self.line.clear();
         self.log_during_load.clear();
@@ -543,13 +537,11 @@ impl PrimaryLink {
                     Some(Expect::Observer | Expect::Tail) if line != b"+OK" => {
                         return incoming.push(refused(line));
                     }
+                    Some(Expect::Epochs) if line == b"+OK" => {
+                        return incoming.push(Incoming::Failed(LinkFault::TooOld));
+                    }
                     Some(Expect::Epochs) => {
-                        self.is_early_tanist = line == b"+OK";
-                        let features = line.strip_prefix(b"+OK ").unwrap_or_default();
-                        let has = |feature: &[u8]| features.split(|b| *b == b' ').any(|word| word == feature);
-                        (self.takes_busy_notices, self.takes_read_requests) = (has(b"busy"), has(b"reads"));
-                        self.takes_sync_times = has(b"syncs");
-                        self.takes_candidacy = has(b"candidates");
+                        self.takes_candidacy = line.split(|b| *b == b' ').any(|word| word == b"candidates");
                     }
                     Some(_) => {}
                     None => return incoming.push(fault("an unexpected reply")),

@@ -2,10 +2,6 @@
 
 use super::*;
 use crate::election::Consistency;
-use crate::observer::Observer;
-use tanist_protocol::Removals;
-use tanist_rdb::Codec;
-use tanist_recovery::copy::Preconditions;
 use tanist_types::{BootCount, LogPos, NodeId, ReplId, Rng, RunId};
 
 const NOW: Mono = Mono::from_millis(5000);
@@ -81,9 +77,16 @@ fn unknown_replconf_options_are_tolerated() {
 }
 
 #[test]
+fn primary_before_0_3_0_is_refused_before_psync() {
+    let (mut link, replies) = after_handshake("");
+    let incoming = feed(&mut link, &b"+OK\r\n".repeat(replies));
+    assert_eq!(incoming, ["Failed(TooOld)"]);
+}
+
+#[test]
 fn r3_no_acknowledgement_before_the_node_has_attached() {
     let mut link = after_psync();
-    feed(&mut link, format!("+CONTINUE {} tanist 5 10\r\n", id()).as_bytes());
+    feed(&mut link, format!("+CONTINUE {} tanist 5 10 primary {0}\r\n", id()).as_bytes());
     let ack = Ack { applied: LogPos(10), ..Ack::default() };
     let mut out = Vec::new();
     assert!(!link.ack(ack, NOW, &mut out) && out.is_empty());
@@ -141,7 +144,7 @@ fn failover_does_not_fall_back_to_sync() {
     let request = PsyncRequest::TakeOver { id: id(), pos: LogPos(10) };
     let hello = link.connected(&Handshake { request, ..handshake("") }, NOW);
     let replies = String::from_utf8_lossy(&hello).matches('*').count();
-    feed(&mut link, &b"+OK\r\n".repeat(replies));
+    feed(&mut link, &format!("+{}\r\n", crate::FEATURES).repeat(replies).into_bytes());
     fails(&feed(&mut link, b"-ERR PSYNC FAILOVER replid must match my replid.\r\n"), "Refused");
 }
 

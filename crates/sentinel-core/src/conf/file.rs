@@ -89,7 +89,7 @@ pub(crate) const WRONG: &str = "Unknown directive or wrong number of arguments";
 /// Maximum number of included lines, so that recursive includes do not exhaust the memory.
 const MAX_LINES: usize = 1 << 16;
 
-/// Begins a line with state that only this version uses. Redis and earlier versions take it for a comment.
+/// Begins a line with state that only Tanist uses. Redis takes it for a comment.
 pub(crate) const NOTE: &str = "#tanist ";
 
 /// Name of the note with the [`History`](tanist_recovery::guesses::History) of a group.
@@ -101,10 +101,10 @@ pub(crate) const IDENTITY: &str = "identity";
 pub(crate) const REMOVALS: &str = "removals";
 /// Name of the note with the host, the port and the removal key of each node.
 pub(crate) const REMOVAL_KEYS: &str = "removal-keys";
-/// Name of the note with the excluded sentinels among them. Earlier versions read and write only this one.
+/// Name of the note in which older files have the excluded sentinels. A rewrite drops it.
 pub(crate) const EXCLUSIONS: &str = "excluded";
 
-/// Name of a note of earlier versions, which a rewrite drops.
+/// Name of a note in older files, which a rewrite drops.
 const DETOURS: &str = "detours";
 
 /// Name of the note with the record of a witness.

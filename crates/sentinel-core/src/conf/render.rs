@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVAL_KEYS, REMOVALS, WITNESS, WantedStatement};
+use super::file::{IDENTITY, KNOWN_LOG, NOTE, REMOVAL_KEYS, REMOVALS, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::Sentinel;
 use crate::group::Group;
@@ -80,10 +80,7 @@ impl Sentinel {
         setting(!s.fast_crash, "fast-crash-detection", if s.fast_crash { "yes" } else { "no" });
         setting(s.pick != PickPolicy::default(), "pick-policy", s.pick.word());
         setting(s.stale_view != STALE_VIEW, "stale-view-timeout", &ms(s.stale_view));
-        // Without the line, earlier versions can read the file.
-        if !s.silent_after.is_zero() {
-            setting(true, "silent-after-milliseconds", &ms(s.silent_after));
-        }
+        setting(!s.silent_after.is_zero(), "silent-after-milliseconds", &ms(s.silent_after));
         setting(true, "config-epoch", &g.config_epoch.to_string());
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         if !g.history.is_empty() {
@@ -92,9 +89,6 @@ impl Sentinel {
         if let Some(identity) = g.identity.sealed() {
             let kind = if g.is_cache { "cache" } else { "stored" };
             out.add_line(NOTE.trim_end(), true, 2, &[IDENTITY, name, &identity.to_string(), kind]);
-        }
-        if let Some(ids) = g.excluded_text() {
-            out.add_line(NOTE.trim_end(), true, 2, &[EXCLUSIONS, name, &ids]);
         }
         if !g.removals.is_empty() {
             out.add_line(NOTE.trim_end(), true, 2, &[REMOVALS, name, &g.removals.to_string()]);

@@ -36,9 +36,9 @@ impl DiskFailure {
 }
 
 impl DataNode {
-    /// Returns the state of its disk. Redis, Valkey and older versions show failures only in `INFO`.
+    /// Returns the state of its disk. Redis and Valkey show failures only in `INFO`.
     pub(crate) fn disk(&self) -> DiskCondition {
-        let disk = self.status_of_run().and_then(|status| status.disk).unwrap_or(self.info.disk);
+        let disk = self.status_of_run().map_or(self.info.disk, |status| status.disk);
         // A failed state file ranks like a failed append-only file.
         disk.min(DiskCondition::AppendOnlyFailed)
     }

@@ -41,10 +41,8 @@ impl Group {
             _ => {
                 let primary =
                     self.primary().status_of_run().filter(|s| s.requests_handover && s.priority != 0);
-                // Earlier versions do not report that request, but make no other one without an ordinary replica.
-                let has_ordinary = self.replicas().any(|n| n.may_take_over && n.is_reachable());
                 self.nodes.get(&ix).is_some_and(|n| n.may_take_over)
-                    || primary.is_some_and(|status| status.accepts_passive || !has_ordinary)
+                    || primary.is_some_and(|status| status.accepts_passive)
             }
         }
     }

@@ -69,12 +69,6 @@ impl Sentinel {
         };
         let error = String::from_utf8_lossy(error).into_owned();
         let line = format!("The {} did not prepare the switchover: {error}", self.name(g, Subject::Node(ix)));
-        // Older versions do not have the command, and their ACL rules cannot name it. They still accept the
-        // fence, but writes then wait for their disks.
-        if error.starts_with("ERR unknown subcommand") || error.starts_with("NOPERM") {
-            self.log(Level::Verbose, line);
-            return self.node_prepared(g, ix);
-        }
         self.log(Level::Warning, line);
         self.prepare_failed(g, ix);
     }

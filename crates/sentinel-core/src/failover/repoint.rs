@@ -163,7 +163,7 @@ impl Sentinel {
         self.request(&mut n.cmd, &Request::Follow(request), Awaiting::Follow);
     }
 
-    /// S-FO13: sends a node the address behind the name of the primary. Earlier versions refuse it.
+    /// S-FO13: sends a node the address behind the name of the primary.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn locate_primary_for(&mut self, g: &mut Group, ix: NodeIx) {
         let addr = g.primary().addr.clone();

@@ -180,7 +180,7 @@ impl Sentinel {
         beat.end_trial();
     }
 
-    /// Handles the reply to a heartbeat. An older version or a user without the permission refuses it; only
+    /// Handles the reply to a heartbeat. A user without the permission refuses it; only
     /// `down-after-milliseconds` applies then.
     pub(crate) fn heartbeat_answered(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
         self.review_verdict(g, ix);

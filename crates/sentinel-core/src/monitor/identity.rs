@@ -60,7 +60,7 @@ impl Group {
         };
         // A cache does not wait for nodes that are down.
         let is_skipped = |n: &DataNode| self.is_cache && n.ix != self.primary && n.detector.down();
-        // Redis, Valkey and earlier versions pass no id on.
+        // Redis and Valkey pass no id on.
         let is_continued = primary.info.identity.is_none()
             && primary.is_reachable()
             && self.is_primary_followed()

@@ -346,7 +346,7 @@ impl Sentinel {
         let votes_now = status.voting && n.report.as_ref().is_some_and(|r| !r.status.voting);
         let stale_info = n.run_id.is_some_and(|r| r != status.run_id)
             || n.info.tanist_role.is_some_and(|other| other != role);
-        if status.majority.is_some_and(|known| known != majority) {
+        if status.majority != majority {
             let policy = if majority { PickPolicy::Majority } else { PickPolicy::BestEffort };
             self.request(&mut n.cmd, &Request::Policy(g.name.clone(), policy), Awaiting::Ignored);
         }

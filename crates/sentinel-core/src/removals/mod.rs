@@ -1,8 +1,7 @@
 //! The members that operators have removed from a group (rules RM1, RM5 and S-EX1).
 //!
 //! The list is in the log of the group. A sentinel stores a copy, and exchanges it with its primary: it forgets the members whose
-//! removal it has missed, and returns what a failover has lost. Beside a primary of Redis, Valkey or an earlier version, the copy
-//! is all there is.
+//! removal it has missed, and returns what a failover has lost. Beside a primary of Redis or Valkey, the copy is all there is.
 //!
 //! A host that was down when an operator removed it still has its list of the group, and a node with old data. Its sentinel would
 //! join again by its next hello, and could have that node elected. So hellos and requests for votes of excluded ids are rejected.
@@ -21,7 +20,6 @@ use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::links::{Addr, Awaiting};
 use crate::{Level, Sentinel, Subject};
 use tanist_protocol::{Address, NodeRole, RemovalState, Removals, RemovalsRequest, Removed, Request};
-use tanist_recovery::guesses;
 use tanist_types::{GroupId, RunId};
 
 /// Parses the ids of sentinels, separated by commas.
@@ -35,11 +33,12 @@ fn subjects_of(n: &DataNode) -> impl Iterator<Item = Removed> + use<> {
 }
 
 impl Group {
-    /// Takes the stored copy, and the line with the excluded sentinels.
+    /// Takes the stored copy, and the excluded sentinels of an older file.
     pub(crate) fn load_removals(&mut self, stored: Removals, excluded: &[RunId]) {
-        // An earlier version may have changed that line, and keeps the other one as a comment.
         self.removals = stored;
-        self.removals = self.removals_excluding(excluded);
+        for id in excluded {
+            self.removals.remove(Removed::Sentinel(*id), RemovalState::Excluded);
+        }
     }
 
     /// Returns the removals with exactly these sentinels excluded.
@@ -123,9 +122,9 @@ impl Group {
         };
         match subject {
             Removed::Sentinel(id) => self.peer_by_id(id).is_some(),
-            // Such a primary lets a removed node return with its id. A later primary must not refuse it then.
+            // A primary of Redis or Valkey lets a removed node return with its id. A later primary must not refuse it then.
             Removed::Node(id) => {
-                guesses::ignores_removals(self.primary().info.tanist_version.as_deref())
+                !self.primary().is_tanist()
                     && self.nodes.values().any(|n| n.node_id() == Some(*id) && works(n))
             }
             Removed::Address(..) => self.node_named(subject).is_some_and(works),

@@ -1,6 +1,6 @@
 //! What a sentinel does when the others reject its hellos, because an operator has removed its host (rules S-EX1 and S-EX3).
 //!
-//! The removed hosts can still have a primary that no notice reaches: one of an earlier version, or at a new address. So a rejected
+//! The removed hosts can still have a primary that no notice reaches, such as one at a new address. So a rejected
 //! sentinel of Tanist nodes first makes that node follow the group's primary, and only then stops monitoring the group.
 
 use crate::failover::Abort;

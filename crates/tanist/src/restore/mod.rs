@@ -215,7 +215,7 @@ impl Restore {
     }
 }
 
-/// Fails if a process listens on the node's port or Unix socket. Other servers and earlier versions may hold no lock.
+/// Fails if a process listens on the node's port or Unix socket. Other servers may hold no lock.
 fn require_no_listener(config: &ServerConfig, dir: &Path) -> Result<()> {
     let port = config.main_port();
     if port != 0 && listen::is_in_use(&config.bind, port) {

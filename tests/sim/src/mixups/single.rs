@@ -23,7 +23,7 @@ type Nodes = [HostId; 3];
 pub(super) enum Mistake {
     /// The two primaries get each other's addresses.
     ExchangedPrimaries,
-    /// A sentinel of an earlier version names the other group's primary to a replica.
+    /// A sentinel of Redis names the other group's primary to a replica.
     MisledSentinel,
     /// The members that `ACCEPT-LOSS`, or turning quorum commit off, has given up start before the remaining one.
     GivenUpMembers,

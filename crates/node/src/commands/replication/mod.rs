@@ -323,7 +323,6 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                 ctx.node.yield_to_former_group(ctx.session.id, ctx.now, ctx.outs);
             }
             ctx.node.repl.note_connecting_partner(link);
-            // The replica must tell this log from that of an earlier version, which accepts any reply here.
             let is_node = args.get(1).is_some_and(|option| option == b"tanist-pos");
             ctx.reply().simple(if is_node { tanist_replication::FEATURES } else { "OK" });
         }

@@ -42,7 +42,6 @@ impl Node {
             attachment.confirm(received);
         }
         if Confirm::parse(args).is_some_and(|own| SessionKey::of(own.token) == attachment.key) {
-            attachment.expect_confirmations();
             attachment.spans_shards = attachment.scope != Scope::Group && Confirm::spans_shards(args);
             return true;
         }

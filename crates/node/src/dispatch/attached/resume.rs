@@ -61,8 +61,7 @@ impl Node {
             }
         };
         self.clients.sessions.rename(session, key.client_id());
-        Frame::Attached { history: self.log.lineage.current().id, end, client: Some(session.client_id) }
-            .put(out);
+        Frame::Attached { history: self.log.lineage.current().id, end, client: session.client_id }.put(out);
         session.attachment = Some(Box::new(attachment));
         self.proxied.attached.insert(key, session.id);
     }

@@ -65,7 +65,7 @@ impl Node {
         let mut starts = Starts::default();
         for kind in Subscription::ALL {
             for name in kind.of(session).iter() {
-                let start = subscribers.resumes_at(key, (kind, name), request.position, now)?;
+                let start = subscribers.resumes_at(key, (kind, name), request.position)?;
                 if self.proxied.gains.has_arrived_after(kind.slot(name), start) {
                     return None;
                 }

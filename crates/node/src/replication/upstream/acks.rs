@@ -7,7 +7,7 @@ use crate::output::Outputs;
 use crate::replication::{Repl, ShardRecord};
 use std::time::Duration;
 use tanist_protocol::Candidacy;
-use tanist_replication::{Ack, AckRequest, Sender};
+use tanist_replication::{Ack, AckRequest};
 use tanist_resp::encode_command;
 use tanist_types::{LogPos, Mono, Now};
 
@@ -113,7 +113,7 @@ impl Repl {
             }
             Some(AckRequest::Plain) | None => None,
         };
-        let counted = counted.filter(|_| up.sender() == Sender::Primary);
+        let counted = counted.filter(|_| up.leads_to_tanist_primary());
         let mut bytes = Vec::new();
         if up.link.takes_candidacy && up.acks.candidacy != Some(candidacy) {
             encode_command(
@@ -124,7 +124,7 @@ impl Repl {
         let asks =
             guards_reads && up.answers_reads() && up.link.may_ack() && self.shard == ShardRecord::Stored;
         let reads = asks.then(|| self.reads.request(up.connection(), &mut bytes));
-        let syncs = log.file.syncs.times().filter(|_| log.has_members() && up.link.takes_sync_times);
+        let syncs = log.file.syncs.times().filter(|_| log.has_members() && up.link.takes_candidacy);
         let epoch = up.primary_state().map(|_| epoch);
         let ack = Ack { applied: end, fsynced, epoch, lease, counted, reads, syncs };
         if self.shard == ShardRecord::Stored && up.link.ack(ack, now.mono, &mut bytes) {

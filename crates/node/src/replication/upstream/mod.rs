@@ -189,9 +189,9 @@ impl Upstream {
         self.connection.as_ref()?.primary
     }
 
-    /// The role of the node at the other end.
-    pub(crate) fn sender(&self) -> Sender {
-        self.primary_state().map_or(Sender::Unknown, |state| state.sender)
+    /// Returns whether the role of the node at the other end is that of a Tanist primary.
+    pub(crate) fn leads_to_tanist_primary(&self) -> bool {
+        self.primary_state().is_some_and(|state| state.sender == Sender::Primary)
     }
 
     /// The snapshot being received.

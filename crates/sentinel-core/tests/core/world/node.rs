@@ -21,7 +21,7 @@ pub(crate) struct Node {
     pub(crate) voting: bool,
     /// Whether it requests a switchover.
     pub(crate) handover: bool,
-    /// The state of its disk; empty if only `INFO` shows failures.
+    /// The state of its disk.
     pub(crate) disk: String,
     /// Whether it refuses writes because of its disk.
     pub(crate) misconf: bool,
@@ -31,7 +31,7 @@ pub(crate) struct Node {
     pub(crate) foreign_primary: bool,
     pub(crate) quorum_commit: bool,
     /// The stored pick policy; `None` if it does not report one.
-    pub(crate) majority: Option<bool>,
+    pub(crate) majority: bool,
     pub(crate) paused: bool,
     /// Whether it replies `LOADING` to `PING`.
     pub(crate) loading: bool,
@@ -106,12 +106,12 @@ impl Node {
             priority: 100,
             voting: true,
             handover: false,
-            disk: String::new(),
+            disk: "ok".into(),
             misconf: false,
             slow_disks: Vec::new(),
             foreign_primary: false,
             quorum_commit: false,
-            majority: None,
+            majority: false,
             paused: false,
             lacks: String::new(),
             is_uninterrupted: false,
@@ -276,7 +276,7 @@ impl Node {
                 ok
             }
             "POLICY" => {
-                self.majority = Some(words[3] == "majority");
+                self.majority = words[3] == "majority";
                 ok
             }
             "PAUSE" => {
@@ -322,7 +322,6 @@ impl Node {
             ("floor-offset", "-1".into()),
             ("voting", u8::from(self.voting).to_string()),
             ("ex-primary-epoch", if self.is_uninterrupted { self.epoch.to_string() } else { "-1".into() }),
-            ("config-version", "0".into()),
             ("replid", self.log.as_ref().unwrap_or(&self.id).clone()),
             ("link", link.into()),
             ("primary-host", host.into()),
@@ -332,7 +331,7 @@ impl Node {
             ("quorum-commit", u8::from(self.quorum_commit).to_string()),
             ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
-        let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));
+        let majority = [("majority", u8::from(self.majority).to_string())];
         let ids: Vec<_> =
             self.members.iter().map(|addr| long_id(addr.trim_start_matches("127.0.0.1:"))).collect();
         let majority = majority.into_iter().chain(self.reports_members.then(|| ("members", ids.join("+"))));
@@ -342,8 +341,7 @@ impl Node {
             ("misconf", u8::from(self.misconf).to_string()),
             ("slow-disks", slow),
         ];
-        let fields =
-            fields.into_iter().chain(majority).chain(disk.into_iter().filter(|_| !self.disk.is_empty()));
+        let fields = fields.into_iter().chain(majority).chain(disk);
         let fields =
             fields.chain(self.more_status.iter().map(|(name, value)| (name.as_str(), value.clone())));
         let bulk = |s: &str| Value::Bulk(s.as_bytes().to_vec());
@@ -353,7 +351,7 @@ impl Node {
     fn info(&self) -> String {
         let mut out = format!("# Server\r\nrun_id:{}\r\n", self.run);
         if self.tanist {
-            out.push_str("tanist_version:0.1.0\r\n");
+            out.push_str("tanist_version:0.4.0\r\n");
         }
         if self.misconf {
             out.push_str("aof_last_write_status:err\r\n");

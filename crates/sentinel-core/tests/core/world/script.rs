@@ -124,7 +124,7 @@ impl World {
                 "busy" => n.busy = value == "yes",
                 "unkillable" => n.unkillable = value.replace('_', " "),
                 "script" => n.script = value.into(),
-                "majority" => n.majority = Some(value == "yes"),
+                "majority" => n.majority = value == "yes",
                 "handover" => n.handover = value == "yes",
                 "disk" => n.disk = value.into(),
                 "slow-disk" => n.has_slow_disk = value == "yes",

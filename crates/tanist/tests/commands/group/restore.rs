@@ -447,7 +447,7 @@ fn running_node_is_detected_without_its_port() {
     assert_eq!(group.call(0, "CONFIG SET dbfilename other.rdb"), "OK");
     refuses(&group, "dbfilename other.rdb");
     group.stop(0);
-    // Other servers and earlier versions do not mark their snapshot file.
+    // Other servers do not mark their snapshot file.
     let lock = Lock::acquire(&group.file(0, "appendonlydir.appendonly.aof.lock")).unwrap();
     refuses(&group, "");
     drop(lock);
