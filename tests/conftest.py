@@ -25,8 +25,6 @@ SKIPPED = 77
 PATHS = {
     "tanist": (TARGET / "debug/tanist", "the program under test"),
     "previous": (None, "the `tanist` of the previous release"),
-    "older": (None, "a `tanist` of version 0.2.0"),
-    "early": (None, "a `tanist` of version 0.1.0"),
     "packages": (TARGET / "dist", "the directory with the results of `cargo xtask package`"),
     "peer": (shutil.which("redis-server"), "the Redis or Valkey server of tests that accept both, by default redis-server"),
     "redis-8": (os.environ.get("REDIS_8"), "the server of Redis 8.8, with its stock files in ../etc"),

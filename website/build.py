@@ -69,19 +69,11 @@ def adapt_links(page, sources):
     return LINK.sub(adapt, page.read_text())
 
 
-def redirects(page):
-    """Yields the old and the new address of a page that has moved, and of each of its sections."""
-    for section in re.split(r"^(?=## )", page.read_text(), flags=re.MULTILINE):
-        heading, link = section.partition("\n")[0], LINK.search(section)
-        anchor = "#" + re.sub(r"[^\w-]", "", heading[3:].lower().replace(" ", "-")) if heading.startswith("## ") else ""
-        yield f"/{chapter(page).with_suffix('.html')}{anchor}", link[0].replace(".md", ".html", 1)
-
-
 def write_sources(source):
-    """Fills mdBook's source directory. Returns the redirects."""
+    """Fills mdBook's source directory."""
     repository = tomllib.loads((HERE / "book.toml").read_text())["output"]["html"]["git-repository-url"]
     commit = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True).strip()
-    summary, moved = "\n".join(contents()) + "\n", {}
+    summary = "\n".join(contents()) + "\n"
     shutil.copytree(DOCS, source, ignore=shutil.ignore_patterns("*.md"), dirs_exist_ok=True)
     (source / "SUMMARY.md").write_text(summary)
     for directory in DOCS.glob("**/"):
@@ -90,11 +82,8 @@ def write_sources(source):
     for page in sorted(DOCS.rglob("*.md")):
         if f"({chapter(page)})" in summary:
             (source / chapter(page)).write_text(adapt_links(page, f"{repository}/blob/{commit}"))
-        elif title(page).endswith(" has moved"):
-            moved.update(redirects(page))
         else:
             sys.exit(f"{page.relative_to(ROOT)} is not in the table of contents. Add a link to it in a section of docs/README.md.")
-    return moved
 
 
 def main():
@@ -102,9 +91,7 @@ def main():
         sys.exit(f"Cannot find {' and '.join(missing)}. Run: env $(.ci/install website) website/build.py")
     shutil.rmtree(BUILD, ignore_errors=True)
     shutil.copytree(HERE, BUILD)
-    moved = write_sources(BUILD / "src")
-    with open(BUILD / "book.toml", "a") as settings:
-        print("\n[output.html.redirect]", *(f"{json.dumps(old)} = {json.dumps(new)}" for old, new in moved.items()), sep="\n", file=settings)
+    write_sources(BUILD / "src")
 
     subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"], cwd=BUILD, check=True)
     mermaid = BUILD / "node_modules/@mermaid-js/tiny"

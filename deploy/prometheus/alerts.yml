@@ -229,11 +229,8 @@ groups:
           summary: "No backup of the job {{ $labels.job }} runs any more"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#backupdown
       - alert: BackupGap
-        # The age comes from the archive, so it outlasts a restart. Earlier builds have only the counter.
-        expr: >-
-          tanist_backup_last_gap_age_seconds < 3600
-          or increase(tanist_backup_gaps_total[1h]) > 0
-          or (tanist_backup_gaps_total > 0 unless count_over_time(tanist_backup_gaps_total[1h] offset 1h))
+        # The age comes from the archive, so it outlasts a restart.
+        expr: tanist_backup_last_gap_age_seconds < 3600
         labels: { severity: warning }
         annotations:
           summary: "The backup {{ $labels.instance }} has missed writes, so some times cannot be restored"

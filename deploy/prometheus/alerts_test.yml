@@ -349,32 +349,6 @@ tests:
   - name: BackupGap
     interval: 1m
     input_series:
-      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '0x130 1x80' }
-    promql_expr_test:
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 130m
-        exp_samples: []
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 132m
-        exp_samples: [{ labels: '{alertname="BackupGap"}', value: 1 }]
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 200m
-        exp_samples: []
-  - name: BackupGap, before the first scrape
-    interval: 1m
-    input_series:
-      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '1x80' }
-    promql_expr_test:
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 1m
-        exp_samples: [{ labels: '{alertname="BackupGap"}', value: 1 }]
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 70m
-        exp_samples: []
-  - name: BackupGap, after a restart that leaves the counter as it was
-    interval: 1m
-    input_series:
-      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '1x210' }
       - { series: 'tanist_backup_last_gap_age_seconds{instance="b1"}', values: '0+60x130 0+60x80' }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'

@@ -358,10 +358,11 @@ def test_functions_reach_a_shard_that_has_no_slots_now(site):
     assert emptied.call("FCALL", "f", 0) == "2"
 
 
-def test_node_without_support_for_the_proxy_is_refused(site, older):
-    [node] = site.cluster_nodes(1, command=[older, "server"])
+@pytest.mark.needs("redis-server")
+def test_node_of_redis_is_refused(site):
+    [node] = site.cluster_nodes(1, command=["redis-server"])
     proxy = site.proxy([node], kind="cluster", is_served=False)
-    wait("the explanation", lambda: "so the proxy cannot serve its slots. Upgrade it" in proxy.log())
+    wait("the explanation", lambda: "so the proxy cannot serve its slots" in proxy.log())
 
 
 # T is a hash tag, K a key with that, X a key of any slot, and N a number.

@@ -118,33 +118,23 @@ def lose_a_host(group):
         lose()
 
 
-def change_version(group):
+def upgrade(group, previous):
+    """Forms a group with the package of the previous release, and upgrades it."""
     page = Sections("operate/upgrades.md")
-    [to_previous] = page.blocks("Go back from 0.4.0 to 0.3.0", 1)
-    [to_old] = page.blocks("Go back from 0.3.0 to 0.2.0", 1)
-    [to_early] = page.blocks("Go back from 0.2.0 to 0.1.0", 1)
-    [upgrade] = page.blocks("Upgrade a group", 1)
+    [block] = page.blocks("Upgrade a group", 1)
     # chart_changes.py and test_docker_hosts.py run these sections.
     page.blocks("Upgrade containers", 1)
     page.blocks("With Docker", 1)
     page.require_complete()
-    # The `step-down` of an early build needs the name of the group.
-    from_early = "export TANIST_GROUP=mymaster\n" + upgrade.replace("0.4.0", "0.2.0")
-
-    def require_version(version):
-        group.each(f"""[ "$(dpkg-query --show --showformat '${{Version}}' tanist)" = {version} ]""")
-
-    for version, downgrade in [("0.3.0", to_previous), ("0.2.0", to_old), ("0.1.0", to_early)]:
-        primary, replicas = group.primary()
-        with group.writing(f"go back to {version}"):
-            for host in [*replicas, primary]:
-                group.run(host, downgrade)
-                group.status(host)
-        require_version(version)
-    for version, block in [("0.2.0", from_early), ("0.3.0", upgrade.replace("0.4.0", "0.3.0")), ("0.4.0", upgrade)]:
-        with group.writing(f"upgrade to {version}"):
-            group.each(block)
-        require_version(version)
+    [join] = group.tutorial.blocks("1. Install and join", 1)
+    for host in group.hosts:
+        host.copy(previous)
+    group.each(f"apt install ./{previous.name}\n{join.splitlines()[1]}")
+    group.status()
+    with group.writing("upgrade"):
+        group.each(block)
+    group.each("""[ "$(dpkg-query --show --showformat '${Version}' tanist)" = 0.4.0 ]""")
+    assert group.status()["quorum"]
 
 
 def change_hosts(group):
@@ -353,12 +343,9 @@ def keep_two_nodes(group):
             group.run(third, healthy)
 
 
-def maintenance(group, earlier):
-    """Installs a group on three of the four hosts, and runs all procedures on it. `earlier` lists the earlier packages."""
-    for host in group.all:
-        for package in earlier:
-            host.copy(package)
-    steps = [install, turn_on_quorum_commit, lose_a_host, change_version, change_hosts, change_password, back_up_and_restore]
+def maintenance(group):
+    """Installs a group on three of the four hosts, and runs all procedures on it."""
+    steps = [install, turn_on_quorum_commit, lose_a_host, change_hosts, change_password, back_up_and_restore]
     for step in [*steps, renew_certificates if group.kind.tls else encrypt]:
         start = time.monotonic()
         step(group)

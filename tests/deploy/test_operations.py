@@ -12,7 +12,7 @@ from tests.lab.processes import run
 from .cluster_hosts import cluster_hosts
 from .hosts import MARKS, boot
 from .installation import Installation, Kind
-from .procedures import late_hosts, maintenance, replace_valkey
+from .procedures import late_hosts, maintenance, replace_valkey, upgrade
 
 pytestmark = MARKS
 
@@ -73,10 +73,13 @@ def install(site, package, kind):
 
 
 @kinds("quorum+tls+named", "plain", extra=["quorum+named", "tls+named", "named"])
-def test_maintenance(site, install, package, previous, older, early):
-    """The group goes back through all earlier releases, and is then upgraded through them."""
-    releases = [("0.3.0", previous), ("0.2.0", older), ("0.1.0", early)]
-    maintenance(install(4), [old_package(package, *release, site.directory) for release in releases])
+def test_maintenance(install):
+    maintenance(install(4))
+
+
+@kinds("quorum", extra=[])
+def test_upgrade(site, install, package, previous):
+    upgrade(install(3), old_package(package, "0.3.0", previous, site.directory))
 
 
 @kinds("quorum+named", extra=["quorum+tls+named", "tls", "named"])

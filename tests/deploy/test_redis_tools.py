@@ -81,7 +81,7 @@ def test_exporter_counts_keys_replicas_and_sentinels(site):
     metrics = scrape(sentinels[0])
     assert [values(metrics, f"redis_sentinel_master_{name}") for name in ("status", "slaves", "sentinels")] == [[1], [2], [3]]
 
-    # An earlier version and Redis would refuse the directive.
+    # Redis would refuse the directive.
     nodes[0].order("CONFIG REWRITE")
     assert "compatible-info" not in nodes[0].config.read_text()
 

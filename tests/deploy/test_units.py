@@ -1,17 +1,10 @@
-"""Upgrades the systemd units of a released version, beside units of the administrator, and runs the proxy's and the backup's."""
+"""Installs the systemd units again beside units of the administrator, and runs the proxy's and the backup's."""
 
-import shutil
-import subprocess
-
-from tests.lab import ROOT
 from tests.lab.pages import Sections
-from tests.lab.processes import run
 
 from .hosts import MARKS, boot
 
 pytestmark = MARKS
-# The commit with the units and installation scripts of the earlier packages.
-RELEASED = "3cfcae8"
 UNITS = "usr/lib/systemd/system"
 # Shell functions for all scripts.
 CHECKS = r"""
@@ -36,50 +29,27 @@ is backup "$(redis-cli GET backup)" done
 """
 
 
-def released_package(package, directory):
-    """Returns the package with the units and scripts of the earlier release. Its files stay in `directory`/tree."""
-    tree, source = directory / "tree", directory / "source"
-    run("dpkg-deb", "--raw-extract", package, tree)
-    files = subprocess.run(["git", "-C", ROOT, "archive", RELEASED, "deploy"], check=True, stdout=subprocess.PIPE).stdout
-    source.mkdir()
-    subprocess.run(["tar", "-x", "-C", source], input=files, check=True)
-    shutil.rmtree(tree / UNITS)
-    shutil.copytree(source / "deploy/systemd", tree / UNITS)
-    for kind in ("sysusers", "tmpfiles"):
-        (tree / UNITS / f"{kind}.conf").replace(tree / f"usr/lib/{kind}.d/tanist.conf")
-    (tree / "DEBIAN/preinst").unlink()
-    shutil.copytree(source / "deploy/debian", tree / "DEBIAN", dirs_exist_ok=True)
-    run("chmod", "-R", "u=rwX,go=rX", tree)
-    old = directory / "released.deb"
-    build = ["dpkg-deb", "-Znone", "--root-owner-group", "--build", tree, old]
-    run(*build)
-    return old
-
-
 def test_debian_package(site, package):
-    [host], old = boot(site, 1), released_package(package, site.directory)
-    host.copy(old)
+    [host] = boot(site, 1)
     host.copy(package)
-    host.run(f"dpkg --install {old.name}\n" + BACKUP)
-    # Units that depend on the drop-in of the released package: a changed copy, and a copy under another name.
+    host.run(f"dpkg --install {package.name}\n" + BACKUP)
+    # A changed copy of a unit, and a copy under another name with the drop-in that the manual names.
     host.run(CHECKS + f"""
         cd /etc/systemd/system
         cp /{UNITS}/tanist-server.service .
         sed -e 's/--daemonize no/& --port 6381 --dbfilename own.rdb/' -e /RuntimeDirectory/d tanist-server.service >tanist-own.service
+        mkdir tanist-own.service.d
+        cp /{UNITS}/tanist-server.service.d/common.conf tanist-own.service.d
         systemctl daemon-reload
         systemctl start tanist-own tanist-sentinel
         systemctl enable tanist-backup
-        is "backup with the released units" "$(systemctl start tanist-backup || echo fails)" fails
         redis-cli SET kept 1
     """)
     host.run(CHECKS + f"""
         before=$(show tanist-server MainPID)
         dpkg --install {package.name}
         [ "$(show tanist-server MainPID)" != "$before" ]
-        [ ! -e /{UNITS}/tanist-.service.d ]
         is data "$(redis-cli GET kept)" 1
-        # The released drop-in has restarted the failing backup up to its limit.
-        systemctl reset-failed
         systemctl restart tanist-own
         for unit in tanist-server tanist-sentinel tanist-own; do
             is "user of $unit" "$(user $unit)" tanist
@@ -87,7 +57,6 @@ def test_debian_package(site, package):
         for unit in tanist-server tanist-sentinel tanist-own tanist-server@x tanist-sentinel@x; do
             is "settings of $unit" "$(show $unit Type) $(show $unit NoExecPaths)" "notify /"
         done
-        is "user of the backup" "$(show tanist-backup User)" tanist
         is "the proxy" "$(systemctl is-active tanist-proxy)" inactive
         {BACKUP_WORKS}
     """)
@@ -114,10 +83,8 @@ def test_debian_package(site, package):
     """)
 
 
-def test_release_archive(site, package, release_archive):
-    """Unpacks the archive over the files of the released version."""
-    [host], _ = boot(site, 1), released_package(package, site.directory)
-    shutil.copytree(site.directory / "tree" / UNITS, host.root / UNITS, dirs_exist_ok=True)
+def test_release_archive(site, release_archive):
+    [host] = boot(site, 1)
     host.copy(release_archive)
     host.run(Sections("start/install.md").blocks("Other Linux systems", 1)[0] + BACKUP)
     host.run(CHECKS + BACKUP_WORKS)

@@ -1,7 +1,7 @@
 """The directory `data`, which has the files that each release has stored. They never change once they are recorded.
 
 A release has up to four parts: `group` and `cluster` are directories of `tanist up`, `archive` is a backup of the group by
-`tanist backup`, and `names.txt` lists its public names. `SHA256SUMS` lists all files, because a node that lacks one could
+`tanist backup`, and `names.txt` lists the names that its manual shows. `SHA256SUMS` lists all files, because a node that lacks one could
 copy its data from another node unnoticed.
 
 These releases are named after their commits:

@@ -34,6 +34,12 @@ def public_names(program):
         }
 
 
+def documented(names, manual):
+    """Returns the names whose last part occurs in this text. Only those must stay."""
+    words = set(re.findall(r"[\w-]+", manual.lower()))
+    return {name for name in names if re.findall(r"[\w-]+", name)[-1].lower() in words}
+
+
 def options(program, *command):
     """Yields the options of a command and of all its subcommands."""
     text = run(program, *command, "--help")

@@ -3,13 +3,14 @@
 import pathlib
 import re
 
+from tests.lab import ROOT
 from tests.lab.processes import TIMEOUT, wait
 from tests.lab.resp import Link, call, info_fields
 from tests.lab.site import Site
 
 from . import archive, contents
 from .local import check_archive, running, with_bus
-from .names import public_names
+from .names import documented, public_names
 
 GROUP_PORTS, SENTINEL_PORTS, CLUSTER_PORTS = range(16430, 16432), range(26430, 26433), range(16440, 16446)
 SETTINGS = ["--quorum-commit", "--directive", "appendonly yes", "--directive", "list-compress-depth 1"]
@@ -60,6 +61,7 @@ def record_release(program: pathlib.Path, version: str):
         (parts := site.directory / "release").mkdir()
         record_group(site, parts / "group", parts / "archive")
         record_cluster(site, parts / "cluster")
-        (parts / "names.txt").write_text("".join(f"{name}\n" for name in sorted(public_names(program))))
+        names = documented(public_names(program), " ".join(page.read_text() for page in (ROOT / "docs").rglob("*.md")))
+        (parts / "names.txt").write_text("".join(f"{name}\n" for name in sorted(names)))
         archive.add(version, parts)
     print(f"recorded {version}; run tests/released/test_open.py, and commit {archive.DATA}")

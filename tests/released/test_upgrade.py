@@ -61,13 +61,10 @@ class Upgrade:
             self.upgrade_host(host)
 
     def upgrade_host(self, host):
-        self.install(host, self.new)
-
-    def install(self, host, program):
         self.deployment.step_down(host)
         for member in host:
             require("exit status after SIGTERM", member.stop(), 0)
-            member.command = [program, *member.command[1:]]
+            member.command = [self.new, *member.command[1:]]
             member.start()
         self.settle(host)
 
@@ -143,7 +140,7 @@ class Upgrade:
 class ProxiedUpgrade(Upgrade):
     """The upgrade of a group of three behind a proxy of each version, with a switchover and a crash from each version to each.
 
-    One host then goes back, and is upgraded again. The clients never reconnect, and must get every reply exactly once.
+    The clients never reconnect, and must get every reply exactly once.
     """
 
     def __init__(self, site, deployment, old, new):
@@ -164,16 +161,7 @@ class ProxiedUpgrade(Upgrade):
                 for kind, route in itertools.product(kinds, [(majority, majority), (majority, minority), (minority, majority)]):
                     self.fail_over_between(kind, *route)
             self.upgrade_host(third)
-            self.go_back(third)
-            self.upgrade_host(third)
         require("failovers", self.failovers, set(itertools.product(kinds, self.versions, self.versions)))
-
-    def go_back(self, host):
-        """Starts the old version with a snapshot and a log that the new one has written, and makes its node the primary."""
-        host[-1].rewrite()
-        self.settle(host)
-        self.install(host, self.old)
-        self.fail_over_between(self.switch_over, self.new, self.old)
 
     def fail_over_between(self, kind, origin, target):
         """Repeats a failover from a primary with the program `origin` until a node with the program `target` is elected."""

@@ -16,7 +16,6 @@ BOOK = TARGET / "website/book"
 DOCS = ROOT / "docs"
 SOURCES = re.compile(r"https://github\.com/tanist/tanist/blob/\w+/([^#]+)")
 TEXTS = {str(path.relative_to(DOCS)): path.read_text() for path in sorted(DOCS.rglob("*.md"))}
-MOVED = {name for name, text in TEXTS.items() if re.match(r"# .* has moved\n", text)}
 
 
 class Reader:
@@ -55,7 +54,7 @@ def test_every_page_is_listed_fits_a_phone_and_has_working_links(reader, browser
     browser.resize(360, 800, "light")
     reader.open(reader.address("README.md"))
     listed = reader.all("#mdbook-sidebar a[href$='.html']", "one.href")
-    assert {reader.address(name) for name in TEXTS.keys() - MOVED} <= set(listed)
+    assert {reader.address(name) for name in TEXTS} <= set(listed)
 
     anchors, links, problems = {}, set(), []
     for page in listed:
@@ -80,16 +79,6 @@ def test_every_page_is_listed_fits_a_phone_and_has_working_links(reader, browser
         if not works:
             problems.append(f"{page} has the broken link {link}")
     assert not problems, "\n".join(problems)
-
-
-def test_moved_pages_lead_to_their_new_place(reader, browser):
-    for old, new in [
-        ("install.md", "start/install.md"),
-        ("monitoring.md#noprimary", "operate/monitoring.md#noprimary"),
-        ("sentinel.md#the-configuration-file", "reference/sentinel.md#the-configuration-file"),
-    ]:
-        browser.call("Page.navigate", url=reader.address(old))
-        browser.arrives(reader.address(new))
 
 
 @pytest.mark.parametrize("directive", ["quorum-commit", "quorum-commit-wait"])

@@ -3,7 +3,7 @@
 //! Needs `strip`, `gzip`, `dpkg-deb` and `tar`.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -37,10 +37,6 @@ const FILES: [(&str, &str); 21] = [
     ("deploy/completions/tanist.fish", "usr/share/fish/vendor_completions.d/tanist.fish"),
     ("deploy/completions/tanist.zsh", "usr/share/zsh/vendor-completions/_tanist"),
 ];
-
-/// Earlier packages had a drop-in here, which applies to every unit whose name begins with `tanist-`. Unpacking an archive
-/// deletes no file, so the archive replaces it with an empty one.
-const OBSOLETE_DROP_INS: &str = "usr/lib/systemd/system/tanist-.service.d";
 
 const MANUAL_PAGES: &str = "usr/share/man/man1";
 
@@ -81,12 +77,7 @@ pub(crate) fn build(binary: &Path, out: &Path) -> Result<PathBuf> {
     let name = format!("tanist-{VERSION}-linux-{}", std::env::consts::ARCH);
     let tree = work.join(&name);
     fill(&tree, binary)?;
-    let obsolete = tree.join(OBSOLETE_DROP_INS);
-    fs::create_dir(&obsolete)?;
-    fs::write(obsolete.join("common.conf"), "# Replaces a file of earlier versions. It can be deleted.\n")?;
-    fs::set_permissions(obsolete.join("common.conf"), fs::Permissions::from_mode(0o644))?;
     let archive = archive(&work, &name, out)?;
-    fs::remove_dir_all(obsolete)?;
     let package = debian_package(&tree, out)?;
     let sums = output(Command::new("sha256sum").args([&package, &archive]).current_dir(out))?;
     fs::write(out.join("SHA256SUMS"), sums)?;
@@ -180,7 +171,7 @@ fn debian_package(tree: &Path, out: &Path) -> Result<String> {
     fs::create_dir(&debian)?;
     fs::write(debian.join("control"), control)?;
     fs::write(debian.join("conffiles"), "/etc/logrotate.d/tanist\n")?;
-    for script in ["preinst", "postinst", "prerm", "postrm"] {
+    for script in ["postinst", "prerm", "postrm"] {
         copy(&root().join("deploy/debian").join(script), &debian.join(script))?;
     }
     output(Command::new("chmod").args(["--recursive", "u=rwX,go=rX"]).arg(&debian))?;

@@ -116,8 +116,6 @@ pub(super) const BUILDS: Part = full("build", &[
     computes("shipped", ".ci/build shipped"),
     isolated("packages", "$XTASK package --binary $BUILT/shipped/tanist --out $BUILT/packages"),
     computes("sanitized", ".ci/sanitize --no-run"),
-    computes("3cfcae8", ".ci/build 3cfcae8"),
-    computes("e783a17", ".ci/build e783a17"),
     computes("8e44392", ".ci/build 8e44392"),
 ]);
 
@@ -159,7 +157,7 @@ pub(super) const PARTS: &[Part] = &[
         listens("group", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k group"),
         listens("cluster", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k cluster"),
         listens("stores and peers", "$PYTEST tests/backups/test_stores.py --tanist=$TESTED/tanist"),
-        isolated("bad days", "$PYTEST tests/backups/test_bad_days.py --tanist=$TESTED/tanist --older=$BUILT/e783a17/tanist -n3"),
+        isolated("bad days", "$PYTEST tests/backups/test_bad_days.py --tanist=$TESTED/tanist -n3"),
     ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[
@@ -179,7 +177,7 @@ pub(super) const PARTS: &[Part] = &[
         isolated("default settings", "$PYTEST tests/applications/test_faults.py::test_default_settings --tanist=$TESTED/tanist -n2"),
         isolated("proxy", "$PYTEST tests/applications/test_proxy.py tests/applications/test_links.py --tanist=$TESTED/tanist"),
         isolated("mixed faults", "$PYTEST tests/applications/test_faults.py::test_mixed_faults --tanist=$TESTED/tanist"),
-        isolated("proxy of a cluster", "$PYTEST tests/applications/test_cluster_proxy.py --tanist=$TESTED/tanist --older=$BUILT/e783a17/tanist"),
+        isolated("proxy of a cluster", "$PYTEST tests/applications/test_cluster_proxy.py --tanist=$TESTED/tanist"),
         isolated("mixed faults and moves", "$PYTEST tests/applications/test_faults.py::test_mixed_faults_and_moves --tanist=$TESTED/tanist"),
         isolated("settings of the manual", "$PYTEST tests/applications/test_faults.py::test_settings_of_the_manual --tanist=$TESTED/tanist -n2"),
     ]),
@@ -207,8 +205,8 @@ pub(super) const PARTS: &[Part] = &[
         isolated("installation", "tests/deploy/package.sh $BUILT/packages/*.deb"),
     ]),
     full("systemd", &[
-        isolated("units", "$PYTEST tests/deploy/test_units.py --packages=$BUILT/packages/ -n2").after("3cfcae8"),
-        isolated("maintenance", "$PYTEST tests/deploy/test_operations.py --packages=$BUILT/packages/ --previous=$BUILT/8e44392/tanist --older=$BUILT/e783a17/tanist --early=$BUILT/3cfcae8/tanist -n3"),
+        isolated("units", "$PYTEST tests/deploy/test_units.py --packages=$BUILT/packages/ -n2"),
+        isolated("maintenance", "$PYTEST tests/deploy/test_operations.py --packages=$BUILT/packages/ --previous=$BUILT/8e44392/tanist -n3"),
         isolated("designed hosts", "$PYTEST tests/deploy/test_designed_hosts.py --tanist=$TESTED/tanist --packages=$BUILT/packages/"),
     ]),
     full("chart", &[
