@@ -47,6 +47,20 @@ const OWN: [&str; 33] = [
     "unixsocket",
 ];
 
+/// The defaults of Redis and Valkey that differ from ours. A server with such a value has not chosen it.
+const OF_BOTH: [(&str, &str); 2] = [("activedefrag", "no"), ("rdb-version-check", "strict")];
+/// Further ones of Redis, and of Valkey before version 8.
+const OF_REDIS: [(&str, &str); 8] = [
+    ("hide-user-data-from-log", "no"),
+    ("lazyfree-lazy-eviction", "no"),
+    ("lazyfree-lazy-expire", "no"),
+    ("lazyfree-lazy-server-del", "no"),
+    ("lazyfree-lazy-user-del", "no"),
+    ("lazyfree-lazy-user-flush", "no"),
+    ("repl-backlog-size", "1048576"),
+    ("replica-lazy-flush", "no"),
+];
+
 /// A user that exists for a moment, switched off, to check the rules of another one.
 const TRIAL_USER: &[u8] = b"tanist-join-trial";
 
@@ -75,6 +89,13 @@ pub(super) fn is_shared(directive: &Directive) -> bool {
 /// Returns the value of a directive under any of its names.
 pub(super) fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<&'a String> {
     [directive.name].iter().chain(directive.aliases).find_map(|name| config.get(*name))
+}
+
+/// Returns whether the server with this configuration is Redis or Valkey, and has its own default for a directive.
+fn is_foreign_default(config: &Fields, setting: (&str, &str)) -> bool {
+    let (is_tanist, is_recent_valkey) =
+        (config.contains_key("quorum-commit"), config.contains_key("dual-channel-replication-enabled"));
+    !is_tanist && (OF_BOTH.contains(&setting) || !is_recent_valkey && OF_REDIS.contains(&setting))
 }
 
 /// Returns the built-in modules whose commands a server has.
@@ -141,6 +162,9 @@ impl Settings {
                 continue;
             };
             let name = directive.name;
+            if is_foreign_default(theirs, (name, value)) {
+                continue;
+            }
             // Other servers may write the same value differently.
             let mut parsed = defaults.clone();
             let words: Vec<&str> = value.split(' ').collect();
@@ -351,6 +375,29 @@ mod tests {
         let settings = compare(&theirs, &[]).unwrap();
         assert_eq!(settings.values, [("save", String::new()), ("appendonly", "yes".into())]);
         assert_eq!(settings.warnings, [""; 0]);
+    }
+
+    #[test]
+    fn choices_of_other_servers_are_copied_and_their_defaults_are_not() {
+        let ours = Fields::from_iter(
+            ServerConfig::default().pairs(&["*"]).into_iter().map(|(name, value)| (name.to_owned(), value)),
+        );
+        let copied = |marker: &str| {
+            let theirs = [
+                (marker, "no"),
+                ("activedefrag", "no"),
+                ("repl-backlog-size", "1048576"),
+                ("maxmemory", "5"),
+            ];
+            let theirs = Fields::from_iter(theirs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+            let mut names =
+                Vec::from_iter(Settings::of_values(&theirs, &ours).unwrap().values.iter().map(|it| it.0));
+            names.sort_unstable();
+            names.join(" ")
+        };
+        assert_eq!(copied("crash-memcheck-enabled"), "maxmemory");
+        assert_eq!(copied("dual-channel-replication-enabled"), "maxmemory repl-backlog-size");
+        assert_eq!(copied("quorum-commit"), "activedefrag maxmemory repl-backlog-size");
     }
 
     #[test]
