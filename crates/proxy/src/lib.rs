@@ -212,9 +212,9 @@ impl Options {
 
     /// Unlike the socket of a node, one on `::` also accepts IPv4, because `--bind` takes only one address.
     fn listen(&self, port: u16) -> Result<TcpListener> {
-        let socket = if self.bind.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        let socket = if self.bind().is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
-        let listener = socket.bind((self.bind, port).into()).and_then(|()| socket.listen(BACKLOG));
+        let listener = socket.bind((self.bind(), port).into()).and_then(|()| socket.listen(BACKLOG));
         listener.with_context(|| format!("cannot listen on port {port}"))
     }
 }

@@ -19,9 +19,9 @@ pub struct Options {
     /// Port to listen on
     #[arg(long, default_value_t = 6380)]
     pub(crate) port: u16,
-    /// Address to listen on
-    #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
-    pub(crate) bind: IpAddr,
+    /// Address to listen on [default: 0.0.0.0, or 127.0.0.1 for --encrypt without --client-cacert]
+    #[arg(long)]
+    bind: Option<IpAddr>,
     /// Also listen on this Unix socket
     #[arg(long, value_name = "FILE")]
     pub(crate) unixsocket: Option<String>,
@@ -52,7 +52,7 @@ pub struct Options {
     /// Require certificates of clients, issued by these authorities
     #[arg(long, value_name = "FILE", requires = "server_cert")]
     client_cacert: Option<String>,
-    /// Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert
+    /// Connect to the primary with TLS. Clients then need no certificate, unless you add --client-cacert
     #[arg(long)]
     pub(crate) encrypt: bool,
 }
@@ -79,6 +79,13 @@ impl Options {
         Ok(())
     }
 
+    /// Returns the address to listen on. With `--encrypt`, each client gets the rights of the proxy's certificate.
+    pub(crate) fn bind(&self) -> IpAddr {
+        let lends_certificate = self.encrypt && self.client_cacert.is_none();
+        self.bind
+            .unwrap_or(if lends_certificate { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED }.into())
+    }
+
     /// Returns the options for the Unix socket and for TLS as the directives of a server.
     pub(crate) fn as_server(&self) -> ServerConfig {
         ServerConfig {
@@ -98,4 +105,25 @@ impl Options {
 
 fn octal(text: &str) -> Result<u32, ParseIntError> {
     u32::from_str_radix(text, 8)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::FromArgMatches;
+
+    #[test]
+    fn other_hosts_get_the_certificate_of_the_proxy_only_on_request() {
+        for (line, expected) in [
+            ("proxy", "0.0.0.0"),
+            ("proxy --encrypt", "127.0.0.1"),
+            ("proxy --encrypt --server-cert c --server-key k", "127.0.0.1"),
+            ("proxy --encrypt --server-cert c --server-key k --client-cacert a", "0.0.0.0"),
+            ("proxy --encrypt --bind ::", "::"),
+        ] {
+            let matches =
+                Options::augment_args(clap::Command::new("proxy")).get_matches_from(line.split(' '));
+            assert_eq!(Options::from_arg_matches(&matches).unwrap().bind().to_string(), expected, "{line}");
+        }
+    }
 }

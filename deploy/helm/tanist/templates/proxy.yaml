@@ -39,6 +39,7 @@ spec:
             - --metrics-port=9123
             {{- if include "tanist.on" (list $ "tls.enabled") }}
             - --encrypt
+            - --bind=0.0.0.0
             - --server-cert=$(TANIST_TLS_CERT_FILE)
             - --server-key=$(TANIST_TLS_KEY_FILE)
             {{- if not (has (toString .Values.tls.authClients) (list "false" "no" "optional")) }}
