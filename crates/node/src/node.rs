@@ -183,6 +183,12 @@ impl Node {
         EventWatch(self.stopwatch.clone().filter(|_| !self.log.is_replaying), now.mono)
     }
 
+    /// Returns whether protected mode keeps other hosts out.
+    #[must_use]
+    pub fn is_protected(&self) -> bool {
+        self.config.protected_mode && self.clients.users.default().no_password
+    }
+
     /// Accepts a new connection.
     ///
     /// # Errors
@@ -195,7 +201,7 @@ impl Node {
             self.stats.rejected_connections += 1;
             return Err(TOO_MANY);
         }
-        if self.clients.users.default().no_password && self.config.protected_mode && !peer.local {
+        if self.is_protected() && !peer.local {
             self.stats.rejected_connections += 1;
             return Err(PROTECTED);
         }

@@ -4,7 +4,7 @@ use crate::shared_node::SharedNode;
 use std::sync::Arc;
 use tanist_config::ServerConfig;
 use tanist_metrics::{Config, SlowLog, status};
-use tanist_runtime::http::{self, Page};
+use tanist_runtime::http::{self, Origin, Page};
 
 /// Opens the port, if one is configured.
 ///
@@ -12,7 +12,10 @@ use tanist_runtime::http::{self, Page};
 /// If another program uses it.
 pub(crate) fn start(shared: &Arc<SharedNode>, config: &ServerConfig) -> Result<http::Port, String> {
     let shared = shared.clone();
-    http::open(config, &shared.settings().tls.clone(), move |path| match path {
+    http::open(config, &shared.settings().tls.clone(), move |path, origin| match path {
+        _ if origin == Origin::Remote && shared.with_node(|node, _, _| node.is_protected()) => {
+            Some(Page::protected())
+        }
         "/" => Some(Page::html(status::PAGE.to_owned())),
         "/metrics" => Some(metrics(&shared)),
         "/status.json" => {

@@ -206,8 +206,7 @@ impl Node {
         outs: &mut Outputs,
     ) -> Option<LinkId> {
         self.refresh_bus_passwords(now);
-        let is_protected =
-            self.config.protected_mode && self.clients.users.default().no_password && !is_local;
+        let is_protected = self.is_protected() && !is_local;
         let refusal = (is_protected && self.config.masterauth.is_empty()).then_some(PROTECTED);
         let (before, link) = (outs.len(), self.cluster.as_mut()?.core.accept(local, refusal, now));
         self.end_step(now, before, outs);

@@ -9,7 +9,7 @@ mod hosts;
 pub use hosts::Hosts;
 
 use crate::stream::Stream;
-use crate::{limits, listen, tls};
+use crate::{limits, listen, tcp, tls};
 use connections::{Connections, Stage};
 use std::cell::Cell;
 use std::net::TcpListener;
@@ -69,6 +69,13 @@ impl Page {
         )
     }
 
+    /// Returns the refusal of a client on another host.
+    #[must_use]
+    pub fn protected() -> Page {
+        let why = "This server is in protected mode. Give it a password, or set protected-mode to no.\n";
+        Page { status: "403 Forbidden", ..text(why) }
+    }
+
     /// Returns data for programs.
     #[must_use]
     pub fn json(body: String) -> Page {
@@ -94,6 +101,14 @@ impl Port {
     }
 }
 
+/// The host of a client.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub enum Origin {
+    Local,
+    Remote,
+}
+
 /// Serves pages on `metrics-port`, if there is one. `tls` is for `metrics-tls`.
 ///
 /// # Errors
@@ -101,7 +116,7 @@ impl Port {
 pub fn open(
     config: &ServerConfig,
     tls: &Arc<tls::Current>,
-    page: impl Fn(&str) -> Option<Page> + Clone + Send + Sync + 'static,
+    page: impl Fn(&str, Origin) -> Option<Page> + Clone + Send + Sync + 'static,
 ) -> Result<Port, String> {
     if config.metrics_port == 0 {
         return Ok(Port::default());
@@ -129,11 +144,11 @@ pub fn serve(
     hosts: Hosts,
     page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
 ) -> io::Result<()> {
-    serve_at_most(MAX_CONNECTIONS as usize, listener, None, hosts, page).map(drop)
+    serve_at_most(MAX_CONNECTIONS as usize, listener, None, hosts, move |path, _| page(path)).map(drop)
 }
 
 /// Returns the response to a request.
-type Pages = Arc<dyn Fn(&[u8]) -> String + Send + Sync>;
+type Pages = Arc<dyn Fn(&[u8], Origin) -> String + Send + Sync>;
 
 /// Returns the sender of the request to stop.
 fn serve_at_most(
@@ -141,11 +156,11 @@ fn serve_at_most(
     listener: TcpListener,
     tls: Option<Arc<tls::Current>>,
     hosts: Hosts,
-    page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
+    page: impl Fn(&str, Origin) -> Option<Page> + Send + Sync + 'static,
 ) -> io::Result<mpsc::Sender<()>> {
     listener.set_nonblocking(true)?;
     let (stop, mut stopped) = mpsc::channel(1);
-    let pages: Pages = Arc::new(move |request| response(request, &hosts, &page));
+    let pages: Pages = Arc::new(move |request, origin| response(request, &hosts, &|path| page(path, origin)));
     let accept = move || async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let mut connections = Connections::new(max_connections);
@@ -186,6 +201,7 @@ async fn answer(
     pages: Pages,
     stage: &Cell<Stage>,
 ) -> io::Result<()> {
+    let origin = if tcp::is_local(Some(socket.peer_addr()?.ip())) { Origin::Local } else { Origin::Remote };
     let receive = async {
         socket.peek(&mut [0]).await?;
         stage.set(Stage::Requesting);
@@ -199,7 +215,7 @@ async fn answer(
     let (mut stream, request) = timeout(TIMEOUT, receive).await??;
     stage.set(Stage::Responding);
     // Making a page waits for the node or sentinel.
-    let response = tokio::task::spawn_blocking(move || pages(&request)).await?;
+    let response = tokio::task::spawn_blocking(move || pages(&request, origin)).await?;
     let send = async {
         stream.write_all(response.as_bytes()).await?;
         stream.shutdown().await
@@ -302,7 +318,7 @@ mod tests {
         let addr = listener.local_addr().expect("an address");
         let mut clients: Vec<_> = (0..20).map(|_| TcpStream::connect(addr).expect("a connection")).collect();
         clients.iter_mut().for_each(|stream| stream.write_all(b"GET / HTTP/1.0\n\n").expect("writable"));
-        serve_at_most(2, listener, None, Hosts::Any, |_| Some(text("up 1\n"))).expect("a thread");
+        serve_at_most(2, listener, None, Hosts::Any, |_, _| Some(text("up 1\n"))).expect("a thread");
         for stream in clients {
             assert!(io::read_to_string(stream).expect("a response").ends_with("up 1\n"));
         }

@@ -48,10 +48,15 @@ impl Admission {
 }
 
 impl Sentinel {
+    /// Returns whether protected mode keeps other hosts out.
+    #[must_use]
+    pub fn is_protected(&self) -> bool {
+        self.globals.admission.is_protected && self.acl.users.default().no_password
+    }
+
     /// Returns whether protected mode refuses this client. The client of a Unix socket has no IP address.
     pub(crate) fn is_kept_out(&self, remote: &str) -> bool {
-        self.globals.admission.is_protected
-            && self.acl.users.default().no_password
+        self.is_protected()
             && remote.parse().is_ok_and(|remote: SocketAddr| !remote.ip().to_canonical().is_loopback())
     }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_metrics::status::{self, PAGE};
-use tanist_runtime::http::{self, Page};
+use tanist_runtime::http::{self, Origin, Page};
 use tanist_runtime::tls;
 use tanist_sentinel_core::Sentinel;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -15,13 +15,15 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// A request of an HTTP client to the event loop.
 pub(super) struct MetricsRequest {
     make: fn(&Sentinel) -> Page,
+    origin: Origin,
     answer: mpsc::Sender<Page>,
 }
 
 impl MetricsRequest {
     pub(super) fn answer(self, core: &Sentinel) {
+        let is_refused = self.origin == Origin::Remote && core.is_protected();
         // The client may have given up.
-        let _ = self.answer.send((self.make)(core));
+        let _ = self.answer.send(if is_refused { Page::protected() } else { (self.make)(core) });
     }
 }
 
@@ -34,19 +36,23 @@ pub(super) fn start(
     tls: &Arc<tls::Current>,
 ) -> Result<UnboundedReceiver<MetricsRequest>, String> {
     let (requests, receiver) = unbounded_channel();
-    http::open(server, tls, move |path| match path {
+    http::open(server, tls, move |path, origin| match path {
         "/" => Some(Page::html(PAGE.to_owned())),
-        "/metrics" => {
-            ask(&requests, |core| Page::metrics(tanist_metrics::sentinel(&core.info(), &core.metrics())))
-        }
-        "/status.json" => ask(&requests, |core| Page::json(status::json(&core.status()))),
+        "/metrics" => ask(&requests, origin, |core| {
+            Page::metrics(tanist_metrics::sentinel(&core.info(), &core.metrics()))
+        }),
+        "/status.json" => ask(&requests, origin, |core| Page::json(status::json(&core.status()))),
         _ => None,
     })?;
     Ok(receiver)
 }
 
-fn ask(requests: &UnboundedSender<MetricsRequest>, make: fn(&Sentinel) -> Page) -> Option<Page> {
+fn ask(
+    requests: &UnboundedSender<MetricsRequest>,
+    origin: Origin,
+    make: fn(&Sentinel) -> Page,
+) -> Option<Page> {
     let (answer, page) = mpsc::channel();
-    requests.send(MetricsRequest { make, answer }).ok()?;
+    requests.send(MetricsRequest { make, origin, answer }).ok()?;
     page.recv_timeout(TIMEOUT).ok()
 }
