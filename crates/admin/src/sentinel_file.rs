@@ -166,7 +166,7 @@ impl SentinelFile {
             Change::Set(name, value) => file.set(name, value),
             Change::NewId => file.remove_id(),
         })?;
-        durable::write_secret(Path::new(PATH), &file.text).context(PATH)
+        durable::write(Path::new(PATH), &file.text).context(PATH)
     }
 
     /// Returns the file of the Redis or Valkey sentinel that has monitored this group on this host, with those of its lines that

@@ -14,7 +14,7 @@ use anyhow::{Context, Error, Result, bail, ensure};
 use tanist_aof::{FIRST_LINE, Header, Item, Manifest, begin_block, seal_block};
 use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
-use tanist_runtime::durable::{Access, AtomicFile, Os, run_blocking, temporary_beside};
+use tanist_runtime::durable::{AtomicFile, Os, run_blocking, temporary_beside};
 use tanist_types::{Epoch, LogPos, ReplId, Rng};
 
 use crate::{repair, rest, scan};
@@ -83,8 +83,7 @@ pub(crate) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
 
 /// Replaces a file durably by one that `write` fills.
 fn replace(path: &Path, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    let new =
-        run_blocking(AtomicFile::create(&Os, path, |path| temporary_beside(&Os, path), Access::Public))?;
+    let new = run_blocking(AtomicFile::create(&Os, path, |path| temporary_beside(&Os, path)))?;
     let written = write(new.file());
     run_blocking(new.commit(&Os, written))
 }

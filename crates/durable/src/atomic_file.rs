@@ -1,6 +1,6 @@
 //! Files that replace another one when they are complete.
 
-use crate::file_system::{Access, FileSystem, Kind, Mode};
+use crate::file_system::{FileSystem, Kind, Mode};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ pub struct AtomicFile<F: FileSystem> {
 
 impl<F: FileSystem> AtomicFile<F> {
     /// Creates a temporary file that is to replace the one at `path`. `temporary` returns its name for the path that is
-    /// replaced, which is the target of symbolic links. `new` applies if there is no file yet.
+    /// replaced, which is the target of symbolic links.
     ///
     /// # Errors
     /// Errors of the file system.
@@ -24,19 +24,16 @@ impl<F: FileSystem> AtomicFile<F> {
         fs: &F,
         path: &Path,
         temporary: impl FnOnce(&Path) -> io::Result<PathBuf>,
-        new: Access,
     ) -> io::Result<AtomicFile<F>> {
         let (path, old) = fs.target(path);
         let temporary = temporary(&path)?;
-        let access = match old {
-            // On commit it gets the permissions of the old file.
-            Some(Kind::File) => Access::Private,
+        match old {
             Some(Kind::Directory) => return Err(io::ErrorKind::IsADirectory.into()),
             // Devices and pipes cannot be replaced by a file.
             Some(Kind::Other) => return Err(not_a_file()),
-            None => new,
-        };
-        let file = create_temporary(fs, &temporary, access).await?;
+            Some(Kind::File) | None => {}
+        }
+        let file = create_temporary(fs, &temporary).await?;
         Ok(AtomicFile { file, temporary, path })
     }
 
@@ -97,15 +94,11 @@ pub fn temporary_beside(fs: &impl FileSystem, path: &Path) -> io::Result<PathBuf
 
 /// Creates a temporary file. Replaces a leftover of an earlier process, which other users may be able to
 /// read.
-pub(crate) async fn create_temporary<F: FileSystem>(
-    fs: &F,
-    path: &Path,
-    access: Access,
-) -> io::Result<F::File> {
-    match fs.open(path, Mode::Create(access)).await {
+pub(crate) async fn create_temporary<F: FileSystem>(fs: &F, path: &Path) -> io::Result<F::File> {
+    match fs.open(path, Mode::Create).await {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             fs.remove(path).await?;
-            fs.open(path, Mode::Create(access)).await
+            fs.open(path, Mode::Create).await
         }
         result => result,
     }

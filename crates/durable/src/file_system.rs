@@ -20,16 +20,7 @@ pub enum Mode {
     /// Append to a file, which is created if it is missing.
     Append,
     /// Create a file that must not exist.
-    Create(Access),
-}
-
-/// Who can read a new file.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Access {
-    /// All users, within the umask.
-    Public,
-    /// Only its owner.
-    Private,
+    Create,
 }
 
 /// What a name in a directory refers to.

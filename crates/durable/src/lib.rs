@@ -19,7 +19,7 @@ mod unnamed;
 mod whole_file;
 
 pub use atomic_file::{AtomicFile, temporary_beside};
-pub use file_system::{Access, FileSystem, Kind, Metadata, Mode, directory_of, if_found, run_blocking};
+pub use file_system::{FileSystem, Kind, Metadata, Mode, directory_of, if_found, run_blocking};
 pub use lock::Lock;
 pub use os::Os;
 pub use unnamed::Unnamed;
@@ -30,20 +30,12 @@ use std::io;
 use std::path::Path;
 use tanist_text::plain::plain;
 
-/// Replaces the contents of the file at `path`. They are durable when it returns `Ok`.
+/// Replaces the contents of the file at `path`. They are durable when it returns `Ok`. Only its owner can read a new file.
 ///
 /// # Errors
 /// Errors of the file system. The old contents are unchanged, and no temporary file is left.
 pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
-    run_blocking(replace(&Os, path, |_| contents, Access::Public))
-}
-
-/// Like [`write()`], for contents that may include passwords: a new file is readable only by its owner.
-///
-/// # Errors
-/// Like [`write()`].
-pub fn write_secret(path: &Path, contents: &[u8]) -> io::Result<()> {
-    run_blocking(replace(&Os, path, |_| contents, Access::Private))
+    run_blocking(replace(&Os, path, |_| contents))
 }
 
 /// Whether this process has no write permission. Unlike a full or faulty disk, this does not change by

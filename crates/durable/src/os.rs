@@ -1,34 +1,33 @@
 //! The file system of the operating system.
 
-use crate::file_system::{Access, FileSystem, Kind, Metadata, Mode, directory_of};
+use crate::file_system::{FileSystem, Kind, Metadata, Mode, directory_of};
 use crate::{Lock, is_one_of};
 use rustix::io::Errno;
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// The real files. Each call blocks its thread, so [`crate::run_blocking`] runs the code that uses them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Os;
 
-/// The permissions that no new file gets. Unlike the umask, this also applies to replacements, but not to sockets and log files.
-static WITHHELD: AtomicU32 = AtomicU32::new(0);
+/// The permissions of users who are neither the owner nor in the group. Data and configuration can have secrets.
+const OTHERS: u32 = 0o007;
 
 impl Os {
-    /// Removes the permissions of other users than the owner and the group, from all files that this process writes from now on and from these.
-    pub fn restrict_access(self, existing: &[PathBuf]) {
-        const OTHERS: u32 = 0o007;
-        WITHHELD.store(OTHERS, Relaxed);
-        for (path, old) in existing
-            .iter()
-            .filter_map(|path| Some((path, fs::metadata(path).ok().filter(fs::Metadata::is_file)?)))
-        {
-            // Some file systems have no permissions.
-            let _ = fs::set_permissions(path, Permissions::from_mode(old.mode() & !OTHERS));
+    /// Removes those permissions from these files, which Redis or a copy may have created.
+    pub fn restrict_access(self, files: impl Iterator<Item = PathBuf>) {
+        for path in files {
+            if let Some(old) =
+                fs::metadata(&path).ok().filter(|old| old.is_file() && old.mode() & OTHERS != 0)
+            {
+                // Some file systems have no permissions.
+                let _ = fs::set_permissions(path, Permissions::from_mode(old.mode() & !OTHERS));
+            }
         }
     }
 }
@@ -46,13 +45,9 @@ impl FileSystem for Os {
             Mode::Read => options.read(true),
             Mode::Update => options.read(true).write(true),
             Mode::Append => options.append(true).create(true),
-            Mode::Create(access) => {
-                let permissions =
-                    if access == Access::Public { 0o644 & !WITHHELD.load(Relaxed) } else { 0o600 };
-                options.read(true).write(true).create_new(true).mode(permissions)
-            }
+            Mode::Create => options.read(true).write(true).create_new(true),
         };
-        options.open(path)
+        options.mode(0o600).open(path)
     }
 
     async fn read(&self, mut file: &File, buffer: &mut [u8]) -> io::Result<usize> {
@@ -81,11 +76,11 @@ impl FileSystem for Os {
     }
 
     async fn sync(&self, file: &File) -> io::Result<()> {
-        if_supported(file.sync_all())
+        if_supported(file, file.sync_all())
     }
 
     async fn sync_data(&self, file: &File) -> io::Result<()> {
-        if_supported(file.sync_data())
+        if_supported(file, file.sync_data())
     }
 
     async fn sync_directory_of(&self, path: &Path) -> io::Result<()> {
@@ -118,7 +113,7 @@ impl FileSystem for Os {
     }
 
     async fn create_directory(&self, path: &Path) -> io::Result<()> {
-        require_uncovered(path).and_then(|()| fs::create_dir(path))
+        require_uncovered(path).and_then(|()| fs::DirBuilder::new().mode(0o700).create(path))
     }
 
     async fn list(&self, path: &Path) -> io::Result<Vec<OsString>> {
@@ -152,10 +147,10 @@ impl FileSystem for Os {
 
     fn keep_access(&self, new: &File, old: &Path) {
         let (Ok(created), Ok(old)) = (new.metadata(), fs::symlink_metadata(old)) else { return };
-        let mut mode = old.mode() & 0o7777 & !WITHHELD.load(Relaxed);
+        let mut mode = old.mode() & 0o7777 & !OTHERS;
         if created.gid() != old.gid() && fchown(new, None, Some(old.gid())).is_err() {
-            // The new file has another group, which must not get more permissions than all users.
-            mode = mode & !0o070 | (mode & 0o007) << 3;
+            // The new file has another group.
+            mode &= !0o070;
         }
         // Some file systems have neither permissions nor owners.
         let _ = new.set_permissions(Permissions::from_mode(mode));
@@ -216,9 +211,9 @@ fn facts(metadata: fs::Metadata) -> Metadata {
     }
 }
 
-/// Ignores that a file system does not support syncing: some network file systems cannot sync directories, or
-/// anything.
-fn if_supported(synced: io::Result<()>) -> io::Result<()> {
+/// Ignores that a directory or a device does not support syncing, as on some network file systems. A regular file must.
+fn if_supported(file: &File, synced: io::Result<()>) -> io::Result<()> {
     const UNSUPPORTED: [Errno; 4] = [Errno::INVAL, Errno::OPNOTSUPP, Errno::BADF, Errno::NOSYS];
-    synced.or_else(|error| if is_one_of(&error, &UNSUPPORTED) { Ok(()) } else { Err(error) })
+    let is_exempt = || file.metadata().is_ok_and(|found| !found.is_file());
+    synced.or_else(|error| if is_one_of(&error, &UNSUPPORTED) && is_exempt() { Ok(()) } else { Err(error) })
 }

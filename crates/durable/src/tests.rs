@@ -8,7 +8,7 @@ use tempfile::{TempDir, tempdir};
 /// Begins to replace a file, with these bytes in a temporary file of this name.
 fn pending(path: &Path, temporary: &str, bytes: &[u8]) -> AtomicFile<Os> {
     let name = |path: &Path| Ok(path.with_file_name(temporary));
-    let new = run_blocking(AtomicFile::create(&Os, path, name, Access::Public)).unwrap();
+    let new = run_blocking(AtomicFile::create(&Os, path, name)).unwrap();
     run_blocking(Os.append(new.file(), bytes)).unwrap();
     new
 }
@@ -90,10 +90,10 @@ fn mode(path: &Path) -> u32 {
 fn replaced_file_keeps_permissions_and_owner() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("conf");
-    write_secret(&path, b"requirepass secret").unwrap();
+    write(&path, b"requirepass secret").unwrap();
     assert_eq!(mode(&path), 0o600);
-    for expected in [0o640, 0o600, 0o444] {
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(expected)).unwrap();
+    for (old, expected) in [(0o640, 0o640), (0o600, 0o600), (0o444, 0o440)] {
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(old)).unwrap();
         write(&path, b"x").unwrap();
         assert_eq!(mode(&path), expected);
         run_blocking(pending(&path, "half", b"y").commit(&Os, Ok(()))).unwrap();
@@ -105,6 +105,14 @@ fn replaced_file_keeps_permissions_and_owner() {
         let file = std::fs::metadata(&path).unwrap();
         assert_eq!((file.uid(), file.gid()), (12345, 54321));
     }
+}
+
+#[test]
+fn failed_sync_counts_only_for_a_regular_file() {
+    // Neither a device nor a file of the kernel can be synced.
+    let sync = |path| run_blocking(Os.sync(&std::fs::File::open(path).unwrap()));
+    assert!(sync("/dev/null").is_ok());
+    assert_eq!(sync("/proc/self/status").unwrap_err().kind(), io::ErrorKind::InvalidInput);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Files without a name.
 
 use crate::atomic_file::{create_temporary, temporary_beside};
-use crate::{Access, Os, run_blocking};
+use crate::{Os, run_blocking};
 use rustix::fs::{MemfdFlags, memfd_create};
 use std::fs::File;
 use std::io::{self, Write};
@@ -29,7 +29,7 @@ impl Unnamed {
     /// Creates an empty file next to `path` and removes its name at once.
     fn create(path: &Path) -> io::Result<Unnamed> {
         let temporary = temporary_beside(&Os, path)?;
-        let file = run_blocking(create_temporary(&Os, &temporary, Access::Private))?;
+        let file = run_blocking(create_temporary(&Os, &temporary))?;
         std::fs::remove_file(&temporary)?;
         Ok(Unnamed(file))
     }

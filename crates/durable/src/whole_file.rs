@@ -1,7 +1,7 @@
 //! Replaces and reads small files as a whole.
 
 use crate::atomic_file::{AtomicFile, temporary_beside};
-use crate::file_system::{Access, FileSystem, Metadata, Mode, if_found};
+use crate::file_system::{FileSystem, Metadata, Mode, if_found};
 use crate::{in_place, is_denied, is_one_of};
 use rustix::io::Errno;
 use std::io;
@@ -21,10 +21,9 @@ pub async fn replace<F: FileSystem, B: AsRef<[u8]>>(
     fs: &F,
     path: &Path,
     contents: impl Fn(Option<Metadata>) -> B,
-    new: Access,
 ) -> io::Result<()> {
     let replaced = async {
-        let new = AtomicFile::create(fs, path, |path| temporary_beside(fs, path), new).await?;
+        let new = AtomicFile::create(fs, path, |path| temporary_beside(fs, path)).await?;
         let written = async {
             let facts = fs.file_metadata(new.file()).await?;
             fs.append(new.file(), contents(Some(facts)).as_ref()).await

@@ -43,8 +43,7 @@ pub fn create(dir: &Path, name: &str, hosts: Vec<String>) -> Result<TlsFiles> {
         (&files.key, key.serialize_pem()),
     ] {
         let path = lossless::path(path);
-        durable::write_secret(&path, text.as_bytes())
-            .with_context(|| format!("cannot write {}", path.display()))?;
+        durable::write(&path, text.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(files)
 }

@@ -109,13 +109,6 @@ pub enum Output {
     },
     /// Send [`crate::Input::Drained`] when all output of the session so far has been written to its socket.
     NotifyDrained(SessionId),
-    /// Keep other users of the host from reading the data files, which get hashes of passwords.
-    RestrictFiles {
-        /// The snapshot.
-        snapshot: std::path::PathBuf,
-        /// The directory of the append-only file.
-        log_dir: std::path::PathBuf,
-    },
     /// Connect to the primary; an existing connection is closed first.
     PrimaryConnect {
         /// Number of the connection.

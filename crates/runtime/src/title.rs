@@ -59,6 +59,30 @@ pub unsafe fn start(config: &ServerConfig, config_file: Option<&Path>, mode: &'s
     title.insert(Title { memory, used, program, mode, config_file }).show(config);
 }
 
+/// Replaces each argument by what `mask` makes of it, cut to its length. Does nothing once another thread has started.
+pub fn mask_arguments(mask: fn(&str) -> String) {
+    let arguments: Vec<_> = std::env::args_os().map(|argument| argument.into_encoded_bytes()).collect();
+    let masked = Vec::from_iter(arguments.iter().map(|argument| mask(&lossless::text(argument))));
+    let is_unchanged = arguments.iter().zip(&masked).all(|(old, new)| *old == *lossless::bytes(new));
+    if is_unchanged || !is_only_thread() || TITLE.lock().is_ok_and(|title| title.is_some()) {
+        return;
+    }
+    // SAFETY: there is neither a title nor another thread, and the memory is not used after this function. Each argument stays
+    // a C string in its place.
+    let Some((mut memory, _)) = (unsafe { take_memory(&arguments) }) else { return };
+    for (old, new) in arguments.iter().zip(&masked) {
+        let new = lossless::bytes(new);
+        let (length, (place, rest)) = (new.len().min(old.len()), memory.split_at_mut(old.len() + 1));
+        place.fill(0);
+        place[..length].copy_from_slice(&new[..length]);
+        memory = rest;
+    }
+}
+
+fn is_only_thread() -> bool {
+    std::fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() == 1)
+}
+
 /// Updates the title after a change of the configuration.
 pub fn follow(config: &ServerConfig) {
     if let Some(title) = TITLE.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
@@ -109,7 +133,7 @@ impl Title {
 /// Returns the memory for the title, and how much of it the arguments use. `None` if they are not where Linux puts them.
 ///
 /// # Safety
-/// The memory has not been taken before, and nothing else reads it afterwards.
+/// Nothing else uses the memory while the result does.
 unsafe fn take_memory(arguments: &[Vec<u8>]) -> Option<(&'static mut [u8], usize)> {
     // SAFETY: the C library sets this pointer before `main`, and nothing changes it.
     let start = unsafe { program_invocation_name };
@@ -127,11 +151,10 @@ unsafe fn take_memory(arguments: &[Vec<u8>]) -> Option<(&'static mut [u8], usize
         used += argument.len() + 1;
     }
     let mut length = used;
-    let is_only_thread = std::fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() == 1);
     // SAFETY: `environ` is a list of C strings that ends with a null pointer, and no other thread exists that could use it.
     // Only strings that directly follow the memory so far are added to it, after their entries point to copies.
     unsafe {
-        let mut entry = if is_only_thread { environ } else { std::ptr::null_mut() };
+        let mut entry = if is_only_thread() { environ } else { std::ptr::null_mut() };
         while length < MIN_SPACE && !entry.is_null() && *entry == start.add(length) {
             let copy = CString::from(CStr::from_ptr(*entry));
             length += copy.as_bytes_with_nul().len();

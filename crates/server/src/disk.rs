@@ -30,8 +30,6 @@ pub(crate) enum DiskRequest {
     SpillRead { file: u64, at: u64, len: usize },
     /// Close an unnamed file, which deletes it.
     SpillEnd { file: u64 },
-    /// Make the data files unreadable for other users.
-    Restrict { snapshot: PathBuf, log_dir: PathBuf },
     /// Read the ACL file.
     ReadUsers { session: SessionId, path: PathBuf },
     /// Replace the ACL file.
@@ -75,16 +73,11 @@ impl DiskRequests {
                 DiskRequest::RewriteConfig { session, config, whole } => {
                     host.report(Input::Rewritten { session, result: rewrite(config_file, &config, whole) });
                 }
-                DiskRequest::Restrict { snapshot, log_dir } => {
-                    let logs =
-                        std::fs::read_dir(log_dir).into_iter().flatten().flatten().map(|entry| entry.path());
-                    Os.restrict_access(&logs.chain([snapshot]).collect::<Vec<_>>());
-                }
                 DiskRequest::ReadUsers { session, path } => {
                     host.report(Input::UsersRead { session, result: read_users(&path) });
                 }
                 DiskRequest::WriteUsers { session, path, bytes } => {
-                    let result = durable::write_secret(&path, &bytes).map_err(|error| describe(&error));
+                    let result = durable::write(&path, &bytes).map_err(|error| describe(&error));
                     host.report(Input::UsersWritten { session, result });
                 }
                 DiskRequest::SpillWrite { file, bytes } => {
@@ -116,7 +109,7 @@ fn rewrite(path: Option<&Path>, config: &ServerConfig, whole: bool) -> Result<()
     let base = config_dir::ConfigDir::of(Some(path), &new);
     let overridden =
         tanist_config::override_includes(&config, &mut new, &mut |pattern| base.include(pattern));
-    durable::write_secret(path, &new).map_err(|error| describe(&error))?;
+    durable::write(path, &new).map_err(|error| describe(&error))?;
     Ok(overridden?)
 }
 

@@ -248,3 +248,10 @@ impl Host for FileThread<'_> {
         }
     }
 }
+
+/// Keeps other users of the host from reading the data files that are there.
+pub(crate) fn make_private(config: &ServerConfig) {
+    let snapshot = lossless::path(&config.dir).join(lossless::path(&config.dbfilename));
+    let logs = std::fs::read_dir(Location::of(config).dir).into_iter().flatten().flatten();
+    Os.restrict_access(logs.map(|entry| entry.path()).chain([snapshot]));
+}

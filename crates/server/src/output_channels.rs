@@ -69,9 +69,6 @@ impl OutputChannels {
             Output::SpillWrite { file, bytes } => self.disk.send(DiskRequest::SpillWrite { file, bytes }),
             Output::SpillRead { file, at, len } => self.disk.send(DiskRequest::SpillRead { file, at, len }),
             Output::SpillEnd { file } => self.disk.send(DiskRequest::SpillEnd { file }),
-            Output::RestrictFiles { snapshot, log_dir } => {
-                self.disk.send(DiskRequest::Restrict { snapshot, log_dir })
-            }
             Output::ReadUsers { session } => {
                 self.disk.send(DiskRequest::ReadUsers { session, path: settings.users_file() });
             }

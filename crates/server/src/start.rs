@@ -213,6 +213,7 @@ fn serve(
     }
     node.check_before_loading()?;
     let source = run_blocking(tanist_storage::find(&Os, node.config(), node.preferred_snapshots()))?;
+    crate::files::make_private(node.config());
     let unused = tanist_node::Location::of(node.config());
     if !node.config().appendonly && unused.manifest.exists() {
         tracing::warn!(

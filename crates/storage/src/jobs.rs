@@ -7,7 +7,7 @@ use crate::start::feed_snapshot;
 use crate::{AppendOnlyFiles, Host, create_directory};
 use std::io;
 use std::path::{Path, PathBuf};
-use tanist_durable::{Access, AtomicFile, FileSystem, describe, directory_of};
+use tanist_durable::{AtomicFile, FileSystem, describe, directory_of};
 use tanist_node::{Input, Output, SetAsideTask};
 
 /// Bytes after which a snapshot is synced, so that the final sync is short (`rdb-save-incremental-fsync`).
@@ -91,8 +91,7 @@ impl<F: FileSystem> Jobs<F> {
             Job::SaveSnapshot(path) => {
                 self.cancel(fs).await;
                 self.replaced = Some(fs.absolute(&path));
-                self.save =
-                    Some(Save::begin(fs, &path, |path| temporary_snapshot(fs, path), Access::Public).await);
+                self.save = Some(Save::begin(fs, &path, |path| temporary_snapshot(fs, path)).await);
             }
             Job::SaveBase(path) => {
                 self.cancel(fs).await;
@@ -100,7 +99,7 @@ impl<F: FileSystem> Jobs<F> {
                     host.log_files().claim_last(fs)?;
                     // The first base file may be written before there is any other file.
                     create_directory(fs, directory_of(&path)).await?;
-                    Save::begin(fs, &path, |_| temporary_base(fs), Access::Public).await
+                    Save::begin(fs, &path, |_| temporary_base(fs)).await
                 };
                 self.save = Some(begin.await);
             }
@@ -163,10 +162,9 @@ impl<F: FileSystem> Save<F> {
         fs: &F,
         path: &Path,
         temporary: impl FnOnce(&Path) -> PathBuf,
-        access: Access,
     ) -> io::Result<Save<F>> {
         let temporary = |path: &Path| Ok(fs.absolute(&temporary(path)));
-        let file = AtomicFile::create(fs, &fs.absolute(path), temporary, access).await?;
+        let file = AtomicFile::create(fs, &fs.absolute(path), temporary).await?;
         Ok(Save { file, unsynced: 0 })
     }
 

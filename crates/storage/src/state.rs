@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use tanist_config::ServerConfig;
 use tanist_durable::{
-    Access, AtomicFile, FileSystem, Metadata, describe, directory_of, if_found, is_denied, read_whole,
-    replace, temporary_beside,
+    AtomicFile, FileSystem, Metadata, describe, directory_of, if_found, is_denied, read_whole, replace,
+    temporary_beside,
 };
 use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
 use tanist_recovery::start::standing::{has_outdated_files, with_outdated_files};
@@ -332,7 +332,7 @@ fn unreadable(path: &Path, error: &io::Error) -> String {
 
 /// Checks that the file can be created, and leaves none.
 async fn try_to_create(fs: &impl FileSystem, path: &Path) -> io::Result<()> {
-    let file = AtomicFile::create(fs, path, |path| temporary_beside(fs, path), Access::Private).await?;
+    let file = AtomicFile::create(fs, path, |path| temporary_beside(fs, path)).await?;
     file.discard(fs).await;
     Ok(())
 }
@@ -345,7 +345,7 @@ async fn rewrite(fs: &impl FileSystem, path: &Path, rng: &mut Rng) -> io::Result
         Ok(state) if state.process.created.is_some() => {
             write(fs, path, &encode_state(&renew_if_copied(fs, path, state, rng).await?)).await
         }
-        _ => replace(fs, path, |_| &bytes, Access::Public).await,
+        _ => replace(fs, path, |_| &bytes).await,
     }
 }
 
@@ -359,9 +359,9 @@ async fn write(fs: &impl FileSystem, path: &Path, bytes: &[u8]) -> io::Result<()
                     .and_then(|file| Some(Creation { time: nanos(file.created?)?, inode: Some(file.inode) }));
                 encode_state(&state)
             };
-            replace(fs, path, dated, Access::Public).await
+            replace(fs, path, dated).await
         }
-        _ => replace(fs, path, |_| bytes, Access::Public).await,
+        _ => replace(fs, path, |_| bytes).await,
     }
 }
 

@@ -227,11 +227,11 @@ impl FileSystem for Calls {
 
     async fn open(&self, path: &Path, mode: Mode) -> io::Result<Open> {
         let path = self.resolve(path);
-        let creates = matches!(mode, Mode::Create(_) | Mode::Append);
+        let creates = matches!(mode, Mode::Create | Mode::Append);
         let effect =
             if creates && self.volume.borrow().file(&path).is_none() { Effect::Grows } else { Effect::Reads };
         let open = |volume: &mut Volume| match volume.file(&path) {
-            Some(inode) if !matches!(mode, Mode::Create(_)) => Ok(inode),
+            Some(inode) if !matches!(mode, Mode::Create) => Ok(inode),
             _ if creates => check_new(volume, &path).map(|()| volume.create(&path)),
             _ => Err(missing()),
         };

@@ -90,7 +90,7 @@ pub fn write(layout: &Layout, member: &Member, text: &[u8]) -> Result<()> {
     if fs::read(&path).is_ok_and(|old| old == text) {
         return Ok(());
     }
-    durable::write_secret(&path, text).with_context(|| format!("cannot write {}", path.display()))
+    durable::write(&path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Reads a node's configuration as the node does.

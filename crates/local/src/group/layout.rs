@@ -278,8 +278,7 @@ impl Layout {
     pub fn save(&self) -> Result<()> {
         let path = self.dir.join(FILE);
         let text = serde_json::to_string_pretty(&to_json(Stored::of(self)))? + "\n";
-        durable::write_secret(&path, text.as_bytes())
-            .with_context(|| format!("cannot write {}", path.display()))
+        durable::write(&path, text.as_bytes()).with_context(|| format!("cannot write {}", path.display()))
     }
 
     /// Reads the group in `dir` and finds its processes.

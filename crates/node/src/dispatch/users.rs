@@ -9,11 +9,9 @@ use crate::clients::acl::{
 use crate::clients::session::Session;
 use crate::command::Command;
 use crate::error::Error;
-use crate::location::Location;
 use crate::node::Node;
-use crate::output::{LogLevel, Output, Outputs};
+use crate::output::{LogLevel, Outputs};
 use tanist_resp::Args;
-use tanist_text::lossless;
 use tanist_types::{DbIndex, LogPos};
 
 impl Node {
@@ -187,15 +185,10 @@ impl Node {
         let context = surroundings(&self.table, &self.config);
         let replicated = self.clients.replicated_users.get_or_insert_with(ReplicatedUsers::default);
         replicated.basis = UsersBasis::Log;
-        let had_none = replicated.defines_none();
         for change in changes {
             if let Err(why) = replicated.apply(change, &mut self.clients.users, context) {
                 outs.log(LogLevel::Warning, why);
             }
-        }
-        if had_none && !replicated.defines_none() {
-            let snapshot = lossless::path(&self.config.dir).join(lossless::path(&self.config.dbfilename));
-            outs.push(Output::RestrictFiles { snapshot, log_dir: Location::of(&self.config).dir });
         }
     }
 

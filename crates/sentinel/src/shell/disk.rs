@@ -38,7 +38,7 @@ fn write_versions(path: &Path, jobs: &Receiver<(PersistId, String)>, inputs: &Un
             job = newer;
         }
         let (id, text) = job;
-        let result = durable::write_secret(path, &lossless::bytes(&text)).map_err(|error| error.to_string());
+        let result = durable::write(path, &lossless::bytes(&text)).map_err(|error| error.to_string());
         if inputs.send(Input::Persisted { id, result }).is_err() {
             return;
         }

@@ -125,7 +125,7 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<u8, String> {
     tanist_runtime::leftovers::Leftovers::default().replacing(&file).replacing(&users).remove();
     // Only a write shows whether the file is writable: the directory may be writable and the file a read-only
     // mount, or the other way round.
-    let unwritable = durable::write_secret(&file, &lossless::bytes(&text)).err().filter(durable::is_denied);
+    let unwritable = durable::write(&file, &lossless::bytes(&text)).err().filter(durable::is_denied);
     let unwritable = unwritable.map(|error| listen::describe(&error));
     tracing::warn!("Running mode=sentinel, port={}.", port(&server));
     let status = runtime.block_on(run(

@@ -184,8 +184,8 @@ fn other_client_cannot_pose_as_a_member_that_shares_a_password() {
 }
 
 #[test]
-fn replica_publishes_to_its_shard_and_hides_files_with_users() {
-    let cluster = Cluster::start("--replicate-users yes");
+fn replica_publishes_to_its_shard_and_keeps_its_files_private() {
+    let cluster = Cluster::start("");
     let mut subscriber = cluster.connect(0);
     subscriber.command("SSUBSCRIBE {b}");
     assert_eq!(cluster.call(3, "SPUBLISH {b} hello"), "0");
@@ -193,8 +193,11 @@ fn replica_publishes_to_its_shard_and_hides_files_with_users() {
 
     cluster.await_reply(3, "SAVE", "OK");
     let snapshot = cluster.nodes[3].dir.join("dump.rdb");
+    for entry in std::fs::read_dir(&cluster.nodes[3].dir).unwrap().flatten() {
+        let has_data = entry.path().extension().is_some_and(|end| end == "rdb" || end == "state");
+        assert!(!has_data || entry.metadata().unwrap().permissions().mode() & 0o777 == 0o600, "{entry:?}");
+    }
     std::fs::set_permissions(&snapshot, PermissionsExt::from_mode(0o644)).unwrap();
-    assert_eq!(cluster.call_all(0, &["ACL SETUSER app on >word", "WAIT 1 60000"]), "1");
     cluster.await_reply(3, "SAVE", "OK");
     assert_eq!(snapshot.metadata().unwrap().permissions().mode() & 0o777, 0o640);
 }

@@ -4,7 +4,7 @@ use crate::{create_directory, write_again};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tanist_durable::{Access, FileSystem, Mode, directory_of, if_found, read_whole, replace};
+use tanist_durable::{FileSystem, Mode, directory_of, if_found, read_whole, replace};
 
 /// Appends to the current file. Only one thread has it at a time.
 pub(super) struct Writer<F: FileSystem> {
@@ -124,5 +124,5 @@ pub(crate) async fn write_manifest(fs: &impl FileSystem, path: &Path, bytes: &[u
     if read_whole(fs, path, bytes.len() as u64).await.is_ok_and(|old| old.as_deref() == Some(bytes)) {
         return fs.sync_directory_of(path).await;
     }
-    replace(fs, path, |_| bytes, Access::Public).await
+    replace(fs, path, |_| bytes).await
 }

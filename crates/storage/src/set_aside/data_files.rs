@@ -6,7 +6,7 @@ use crate::{Host, create_directory, existing_files};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_aof::begins_with_snapshot;
-use tanist_durable::{Access, FileSystem, Mode, describe, if_found, replace};
+use tanist_durable::{FileSystem, Mode, describe, if_found, replace};
 use tanist_node::{DataFiles, Location, SetAsideKind};
 use tanist_text::lossless;
 use tanist_types::UnixMs;
@@ -69,5 +69,5 @@ async fn keep_file(
         copy_or_link(fs, path, &kept, u64::MAX).await?;
     }
     // This also makes the link durable.
-    replace(fs, &name.note_path(dir), |_| &note, Access::Public).await.map(|()| Some(kept))
+    replace(fs, &name.note_path(dir), |_| &note).await.map(|()| Some(kept))
 }

@@ -12,7 +12,7 @@ use crate::{Host, create_directory, lacks_space};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_config::ServerConfig;
-use tanist_durable::{Access, FileSystem, describe, is_denied, replace};
+use tanist_durable::{FileSystem, describe, is_denied, replace};
 use tanist_node::{Input, NewSetAside, SetAsideError, SetAsideFiles, SetAsideTask};
 use tanist_text::lossless;
 
@@ -98,7 +98,7 @@ impl<F: FileSystem> OpenFile<F> {
         })?;
         let temporary = temporary_path(&dir, &config);
         // The data may be that of files which only their owner can read.
-        let save = Save::begin(fs, &temporary, |path| path.to_owned(), Access::Private).await;
+        let save = Save::begin(fs, &temporary, |path| path.to_owned()).await;
         Ok(OpenFile { number, dir, save: save.map_err(classify)? })
     }
 
@@ -107,7 +107,7 @@ impl<F: FileSystem> OpenFile<F> {
     async fn complete(self, host: &impl Host<Fs = F>, file: &NewSetAside) -> io::Result<String> {
         let (fs, dir) = (host.fs(), &self.dir);
         let name = Name::new(host.with_node(|_, now, _| now.wall()), file.tag, file.kind);
-        let noted = replace(fs, &name.note_path(dir), |_| &file.note, Access::Public).await;
+        let noted = replace(fs, &name.note_path(dir), |_| &file.note).await;
         if let Err(error) = self.save.file.commit_as(fs, name.path(dir), noted).await {
             // A full disk may be tried again and again.
             if fs.target(&name.path(dir)).1.is_none() {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tanist_aof::{FIRST_LINE, FileEntry, FileNames, Manifest};
 use tanist_config::ServerConfig;
-use tanist_durable::{Access, FileSystem, Kind, describe, if_found, read_whole, replace};
+use tanist_durable::{FileSystem, Kind, describe, if_found, read_whole, replace};
 use tanist_node::{FoundFiles, Location};
 use tanist_text::lossless;
 
@@ -217,7 +217,7 @@ async fn adopt_single_file(
         create_directory(fs, &location.dir).await?;
         manifest.base = Some(entry);
         // In this order an interruption does no harm: the next start finds the file in either place.
-        replace(fs, &location.manifest, |_| manifest.encode(), Access::Public).await?;
+        replace(fs, &location.manifest, |_| manifest.encode()).await?;
         fs.rename(&old, &moved).await?;
         fs.sync_directory_of(&moved).await?;
         fs.sync_directory_of(&old).await?;

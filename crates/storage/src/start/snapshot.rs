@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fmt, io};
 use tanist_aof::{BaseFormat, Manifest};
 use tanist_config::ServerConfig;
-use tanist_durable::{Access, AtomicFile, FileSystem, Mode, describe, if_found, temporary_beside};
+use tanist_durable::{AtomicFile, FileSystem, Mode, describe, if_found, temporary_beside};
 use tanist_node::{FoundFiles, LoadError, Location};
 use tanist_text::lossless;
 use tanist_types::Mono;
@@ -95,7 +95,7 @@ pub(super) async fn create_base(
 }
 
 async fn new_base<F: FileSystem>(fs: &F, path: &Path) -> io::Result<AtomicFile<F>> {
-    AtomicFile::create(fs, path, |path| temporary_beside(fs, path), Access::Public).await
+    AtomicFile::create(fs, path, |path| temporary_beside(fs, path)).await
 }
 
 /// Copies the snapshot file. A link would be faster, but then copying a backup over the snapshot file would also change

@@ -115,6 +115,7 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
         }
     };
     fit_reports_to_terminal();
+    keep_secrets(&cli.command);
     match execute(&cli.command) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
@@ -122,6 +123,18 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
             print_stderr(format_args!("tanist: {e:#}"));
             ExitCode::from(2)
         }
+    }
+}
+
+/// Keeps other users of the host from reading the passwords in the arguments, and the files that a command writes.
+fn keep_secrets(command: &Command) {
+    // A proof starts the program again with its arguments.
+    if !matches!(command, Command::Design(_)) {
+        tanist_runtime::title::mask_arguments(without_passwords);
+    }
+    // The proxy writes no file, and the umask decides who may use its socket.
+    if !matches!(command, Command::Proxy(_)) {
+        rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     }
 }
 

@@ -70,7 +70,7 @@ pub(super) fn forget_added(config: &Path) -> Result<()> {
         |line: &&[u8]| line.starts_with(b"user default ") || line.starts_with(b"sentinel sentinel-pass ");
     let lines: Vec<&[u8]> =
         text.split_inclusive(|byte| *byte == b'\n').filter(|line| !is_added(line)).collect();
-    durable::write_secret(config, &lines.concat())?;
+    durable::write(config, &lines.concat())?;
     Ok(std::fs::remove_file(flag_file_of(config))?)
 }
 

@@ -335,7 +335,7 @@ fn create(group: &Group, file: &Path) -> Result<()> {
         return Ok(());
     };
     let text = first_sentinel_file(group, &primary, group.ask_for_silent_after());
-    Ok(durable::write_secret(file, text.as_bytes())?)
+    Ok(durable::write(file, text.as_bytes())?)
 }
 
 fn first_sentinel_file(group: &Group, primary: &Endpoint, silent_after: Option<u64>) -> String {

@@ -159,7 +159,7 @@ fn write(design: &Design, dir: &Path) -> Result<()> {
     for (name, text) in design.files(&format!("{:032x}", u128::from_le_bytes(random))) {
         let path = dir.join(name);
         fs::create_dir_all(path.parent().unwrap_or(dir))?;
-        durable::write_secret(&path, text.as_bytes())?;
+        durable::write(&path, text.as_bytes())?;
     }
     Ok(())
 }

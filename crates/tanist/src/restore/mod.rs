@@ -21,9 +21,7 @@ use tanist_admin::output::{print_result, print_stderr};
 use tanist_cluster::Coverage;
 use tanist_config::{CommandLine, ServerConfig};
 use tanist_replication::{Members, PersistentState, Restoration, RestoreSource, decode_state, encode_state};
-use tanist_runtime::durable::{
-    self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
-};
+use tanist_runtime::durable::{self, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside};
 use tanist_runtime::in_use::InUse;
 use tanist_runtime::listen;
 use tanist_storage::StateFile;
@@ -283,9 +281,8 @@ impl Snapshot<'_> {
 fn install(mut backup: Snapshot<'_>, snapshot: &Path, log: &AppendOnlyFile) -> Result<()> {
     let failed = || format!("cannot write {}", snapshot.display());
     let former = fs::metadata(snapshot);
-    let copy =
-        run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path), Access::Public))
-            .with_context(failed)?;
+    let copy = run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path)))
+        .with_context(failed)?;
     let mut prepare = || -> Result<()> {
         io::copy(&mut backup.file, &mut copy.file())?;
         run_blocking(Os.sync(copy.file()))?;

@@ -63,7 +63,7 @@ impl Applied {
             return Ok(());
         }
         let path = dir.join(FILE);
-        durable::write_secret(&path, &serde_json::to_vec(&self.0)?)
+        durable::write(&path, &serde_json::to_vec(&self.0)?)
             .with_context(|| format!("cannot write {}", path.display()))
     }
 }

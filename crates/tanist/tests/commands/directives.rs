@@ -49,6 +49,23 @@ fn title_hides_the_password() {
 }
 
 #[test]
+fn tool_hides_the_password_of_its_url() {
+    let node = start("server", &["--requirepass", "sesame"]);
+    let (port, dir) = (ports::free_block(1).unwrap(), directory("serve"));
+    let url = format!("redis://:sesame@{}", node.addr);
+    let mut serve = Command::new(PROGRAM);
+    serve.args(["serve", "--url", &url, "--port", &port.to_string()]);
+    let mut serve = serve.current_dir(&dir).stdout(std::process::Stdio::null()).spawn().unwrap();
+    let is_serving = (0..600).any(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        TcpStream::connect(("127.0.0.1", port)).is_ok()
+    });
+    let shown = fs::read_to_string(format!("/proc/{}/cmdline", serve.id())).unwrap();
+    serve.kill().and_then(|()| serve.wait()).unwrap();
+    assert!(is_serving && shown.contains(&format!("redis://***@{}", node.addr)), "{shown:?}");
+}
+
+#[test]
 fn title_follows_its_template_beyond_the_length_of_the_arguments() {
     let filler = format!("FILLER={}", "x".repeat(500));
     let server = start_in(directory("template"), &["env", "-i", &filler], "server", &[]);

@@ -128,7 +128,7 @@ impl NodeProcess {
                 self.node.step(ctx.now, Input::Rewritten { session, result: Ok(()) }, &mut self.outs);
             }
             // No ACL file is configured, and files have no permissions.
-            Output::RestrictFiles { .. } | Output::ReadUsers { .. } | Output::WriteUsers { .. } => {}
+            Output::ReadUsers { .. } | Output::WriteUsers { .. } => {}
             Output::Bus(task) => self.bus.perform(task, ctx),
             Output::File(task) => {
                 if ctx.trace.on() {
