@@ -1,7 +1,9 @@
 """Tests backups with stores that are slow or lack features, and restores with wrong clocks, holes, large values and other settings."""
 
 import os
+import pathlib
 import re
+import shutil
 import threading
 import time
 import unittest.mock
@@ -31,6 +33,11 @@ def follow(site, archive, node, *options):
     backup = site.backup(archive, "--url", node, *options)
     site.await_point(archive, 1)
     return backup
+
+
+def stored(site, name):
+    """Returns the copy of an archive that version 0.2.0 has written in the test of the same case."""
+    return shutil.copytree(pathlib.Path(__file__).parent / "format-1" / name, site.directory / "archive")
 
 
 def await_node(site, archive, node):
@@ -81,11 +88,10 @@ def test_log_is_not_merged_if_the_store_refuses_deletions(site):
 
 
 @pytest.mark.needs("faketime")
-@pytest.mark.parametrize("writer", ["tanist", "older"])
-def test_second_that_occurs_twice_needs_a_choice(site, request, writer):
+def test_second_that_occurs_twice_needs_a_choice(site):
     archive, clock = site.directory / "archive", Clock(site.directory)
     node = clock.node(site)
-    site.start(site.directory / "backup", [request.getfixturevalue(writer), "backup", "--follow", "--to", archive, "--url", str(node)])
+    site.backup(archive, "--url", node)
     site.await_point(archive, 1)
     call(node.port, "SET", "pass", 1)
     second = int(time.time()) + 1
@@ -95,7 +101,15 @@ def test_second_that_occurs_twice_needs_a_choice(site, request, writer):
     call(node.port, "SET", "pass", 2)
     wait("the second again", lambda: call(node.port, "INCR", "other") and int(call(node.port, "TIME")[0]) > second + 1)
     await_node(site, archive, node)
-    assert ("the clock has jumped from" in site.tanist("backup", "list", archive)) == (writer == "tanist")
+    assert "the clock has jumped from" in site.tanist("backup", "list", archive)
+    restore_both_passes(site, archive, second)
+
+
+def test_second_that_occurs_twice_in_an_archive_of_format_1(site):
+    restore_both_passes(site, stored(site, "clock-jump"), 1799532538)
+
+
+def restore_both_passes(site, archive, second):
     found = site.report("backup", "search", archive, "--key", "pass")["writes"]
     assert [write["command"] for write in found] == ["SET pass 1", "SET pass 2"]
     restore = ["restore", archive, "--at", time_text(second), "--keys", "pass", "--yes", "--url", site.node('save ""', port=7001)]
@@ -154,17 +168,19 @@ def test_flush_of_a_cluster_is_undone_although_one_clock_has_jumped(site):
     assert "has 2 keys" in site.tanist("restore", archive, "--before", "FLUSHALL", "--dry-run", "--url", site.node(port=7009))
 
 
-@pytest.mark.parametrize("writer", ["tanist", "older"])
-def test_renamed_commands_are_replayed_also_from_a_log_that_lacks_their_names(site, request, writer):
+def test_renamed_commands_are_replayed(site):
     archive, node = site.directory / "archive", site.node("rename-command PFCOUNT count", "rename-command SET put")
-    site.start(site.directory / "backup", [request.getfixturevalue(writer), "backup", "--follow", "--to", archive, "--url", str(node)])
-    site.await_point(archive, 1)
+    follow(site, archive, node)
     for line in ["PFADD seen a", "count seen", "put a 1"]:
         call(node.port, *line.split())
     await_node(site, archive, node)
-    names = ["--rename-command", "PFCOUNT", "count", "--rename-command", "SET", "put"] * (writer == "older")
-    if names:
-        assert "add --rename-command" in site.tanist("restore", archive, "--into", "copy", status=2)
+    assert ": 2 keys." in site.tanist("backup", "verify", archive)
+
+
+def test_renamed_commands_are_replayed_from_a_log_that_lacks_their_names(site):
+    archive = stored(site, "renamed-commands")
+    assert "add --rename-command" in site.tanist("restore", archive, "--into", "copy", status=2)
+    names = ["--rename-command", "PFCOUNT", "count", "--rename-command", "SET", "put"]
     assert ": 2 keys." in site.tanist("backup", "verify", archive, *names)
 
 
