@@ -5,7 +5,8 @@ import re
 import pytest
 
 from tests.lab.members import Member
-from tests.lab.processes import wait
+from tests.lab.namespaces import require_isolation
+from tests.lab.processes import run, wait
 from tests.lab.resp import info_fields, readable
 from tests.lab.site import agree
 
@@ -156,3 +157,15 @@ def test_pods_with_new_files_start_in_order_and_keep_all_writes(site, last_prima
             wait("an election", lambda: any(re.search(r"\+elected-leader", one.log().rpartition("is starting")[2]) for one in sentinels))
     agree(nodes, sentinels)
     assert [node.call("GET", "last") for node in nodes] == ["write"] * 3
+
+
+@pytest.mark.site(has_metrics=True)
+def test_protected_mode_keeps_other_hosts_from_the_metrics(site):
+    require_isolation()
+    run("ip", "address", "add", "10.9.9.9/32", "dev", "lo")
+    node = site.node("bind 0.0.0.0")
+    for member in (node, site.sentinel(node, "bind 0.0.0.0", "protected-mode yes")):
+        remote = Member(site, [], host="10.9.9.9", metrics_port=member.metrics_port)
+        assert "redis_" in member.metrics() and not remote.metrics()
+        member.order("ACL SETUSER default >secret")
+        assert "redis_" in remote.metrics()
