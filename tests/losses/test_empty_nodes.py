@@ -111,8 +111,8 @@ def test_primary_with_a_read_only_directory_restarts(site):
     recoverable(nodes, [], early, later)
 
 
-def _group_with_auto(site):
-    nodes, sentinels, early = site.group("quorum-commit auto")
+def _group_with_auto(site, *lines):
+    nodes, sentinels, early = site.group("quorum-commit auto", *lines)
     for node in nodes:
         node.await_field("tanist_quorum_members", 3)
     return nodes, sentinels, early
@@ -151,6 +151,27 @@ def test_wiped_only_member_waits_for_an_operator(site):
     wait("the return of the replicas", lambda: "s_down" not in str(sentinels[0].call("SENTINEL", "REPLICAS", "mymaster")))
     sentinels[0].order("SENTINEL FAILOVER mymaster ACCEPT-LOSS")
     prevented([a, b, c], sentinels, early)
+
+
+@pytest.mark.parametrize("remaining", [2, 1])
+def test_cache_without_state_files_begins_again_without_its_stopped_nodes(site, remaining):
+    nodes, sentinels, _ = _group_with_auto(site, "appendonly no", 'save ""')
+    while len(nodes) > remaining:
+        nodes.pop().shut_down()
+        nodes[0].await_field("tanist_quorum_members", len(nodes))
+    wait("the report of that list", lambda: all(str(one.call("SENTINEL", "REPLICAS", "mymaster")).count("s_down") == 3 - remaining for one in sentinels))
+    for node in reversed(nodes):
+        node.wipe()
+    start(*nodes)
+    prevented(nodes, sentinels, write(agree(nodes, sentinels), "later", nodes))
+
+
+def test_replica_that_is_no_member_counts_for_min_replicas_to_write(site):
+    (a, b, c), sentinels, early = _group_with_auto(site, "min-replicas-to-write 1")
+    b.order("CONFIG SET replica-priority 0")
+    c.shut_down()
+    a.await_field("tanist_quorum_members", 1)
+    prevented([a, b], sentinels, early)
 
 
 def test_group_with_auto_begins_again_when_all_nodes_are_wiped(site):

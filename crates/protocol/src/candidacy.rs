@@ -20,6 +20,12 @@ pub struct Candidacy {
 }
 
 impl Candidacy {
+    /// MB6: returns whether `auto` never makes this replica a member.
+    #[must_use]
+    pub fn rules_out_auto(self) -> bool {
+        self.is_writable || self.priority == 0
+    }
+
     /// The option of `REPLCONF`, which has no reply.
     pub const OPTION: &str = "tanist-candidate";
 

@@ -1,6 +1,7 @@
 //! How far the log is written, durable or committed (rules C1, WI2 and WI8 in `docs/internals/invariants.md`).
 
 use super::Witnesses;
+use tanist_protocol::Candidacy;
 use tanist_replication::{Acked, Lineage, LinkId, Members, PersistentState, Reached, ReplicaLink, Replicas};
 use tanist_types::{LogPos, Mono, NodeId};
 
@@ -172,8 +173,14 @@ impl<'a> Copies<'a> {
 
     /// Whether this node is the last one of several members, and a replica is about to join it.
     pub(crate) fn awaits_successor(&self) -> bool {
-        self.members().is_some_and(|members| members.nodes().len() == 1 && !members.is_founding())
-            && self.replicas.online().any(|(_, link)| node_of(link).is_some() && link.info.keeps_data())
+        let Some(list) = self.members().filter(|list| list.nodes().len() == 1 && !list.is_founding()) else {
+            return false;
+        };
+        let is_unfit =
+            |link: &ReplicaLink| list.is_auto() && link.info.candidacy.is_some_and(Candidacy::rules_out_auto);
+        self.replicas
+            .online()
+            .any(|(_, link)| node_of(link).is_some() && link.info.keeps_data() && !is_unfit(link))
     }
 
     #[inline]

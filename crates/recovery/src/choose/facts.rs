@@ -23,6 +23,8 @@ pub struct Node<'a> {
     pub is_fork: bool,
     /// It replaces a failed primary only on request, as with `cluster-replica-no-failover yes`.
     pub is_passive: bool,
+    /// It is down, and a cache that has lost all its data begins again without it.
+    pub is_dispensable: bool,
 }
 
 /// The reply of a node to the fence.
@@ -120,7 +122,14 @@ impl<'a> Node<'a> {
     /// Returns a replica about which the leader has recorded nothing else.
     #[must_use]
     pub fn new(reply: Reply<'a>) -> Node<'a> {
-        Node { reply, is_primary: false, is_target: false, is_fork: false, is_passive: false }
+        Node {
+            reply,
+            is_primary: false,
+            is_target: false,
+            is_fork: false,
+            is_passive: false,
+            is_dispensable: false,
+        }
     }
 }
 

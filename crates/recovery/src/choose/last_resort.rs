@@ -63,7 +63,9 @@ fn all_members_are_back(e: &Election<'_>) -> bool {
     let has_lost_votes =
         members.filter(has_best_files).is_some_and(|all| all.iter().any(|status| !status.voting));
     let has_nothing = |s: &NodeStatus| s.is_volatile || s.standing.is_blank() && !s.quorum_commit;
-    let are_all_empty = e.is_complete() && e.candidates.iter().all(|c| has_nothing(c.status));
+    let needed = e.replies.nodes.iter().filter(|node| !node.is_dispensable).count();
+    let has_needed = e.candidates.iter().filter(|c| !c.node.is_dispensable).count() == needed;
+    let are_all_empty = has_needed && e.candidates.iter().all(|c| has_nothing(c.status));
     let has_restarted = !primary.voting || primary.standing.is_blank();
     (has_lost_votes || are_all_empty && has_restarted) && !is_given_up && e.policy.cause != Cause::Switchover
 }

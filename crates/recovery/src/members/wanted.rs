@@ -107,7 +107,7 @@ fn min_size(
 /// have to take over whenever it alone has the last write.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn is_unfit(node: &Node, sizing: Sizing) -> bool {
-    sizing == Sizing::Auto && node.has(|it| it.is_writable || it.priority == 0)
+    sizing == Sizing::Auto && node.has(|it| it.rules_out_auto())
 }
 
 /// Returns whether a replica may be added to a list, however far it lags.

@@ -55,7 +55,7 @@ impl<'a> Words<'a> {
 
 const GROUP_WORDS: &str = "best-effort majority quorum-commit suspected shard members generation witnesses more-witnesses \
     before no-record auto had-files";
-const NODE_WORDS: &str = "primary target fork passive pending missing unsaved log ids accepted floor led priority members \
+const NODE_WORDS: &str = "primary target fork passive dispensable pending missing unsaved log ids accepted floor led priority members \
     no-members dropped isolated failed-disk restarted loading resync lacking blank behind damaged restored expired \
     saw-other-run generation other-group partners removed volatile auto";
 
@@ -204,9 +204,9 @@ fn decide(lines: &[&str]) -> String {
             () if node.has("unsaved") => Reply::Unsaved(status),
             () => Reply::Fenced(status),
         };
-        let [is_primary, is_target, is_fork, is_passive] =
-            ["primary", "target", "fork", "passive"].map(|it| node.has(it));
-        Node { reply, is_primary, is_target, is_fork, is_passive }
+        let [is_primary, is_target, is_fork, is_passive, is_dispensable] =
+            ["primary", "target", "fork", "passive", "dispensable"].map(|it| node.has(it));
+        Node { reply, is_primary, is_target, is_fork, is_passive, is_dispensable }
     });
     let floors = group.get("witnesses").into_iter().flat_map(|all| all.split(','));
     let record =

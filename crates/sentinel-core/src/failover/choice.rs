@@ -73,6 +73,7 @@ impl Sentinel {
                 is_target: g.failover.as_ref().is_some_and(|f| f.target == Some(n.ix)),
                 is_fork: matches!(reply, Reply::Fenced(status) if g.is_fork(status)),
                 is_passive: !n.may_take_over,
+                is_dispensable: g.is_dispensable(n),
             }
         });
         Replies { nodes: nodes.collect(), witnesses }

@@ -58,6 +58,8 @@ pub(crate) struct DataNode {
     pub(crate) placement: Placement,
     /// Whether it may replace its primary without an operator's request. Only a cluster forbids that.
     pub(crate) may_take_over: bool,
+    /// MB7: the group is a cache with `auto`, and the last list of its primary did not have this node.
+    pub(crate) is_outside_cache: bool,
 }
 
 /// The connection for the channels of hello messages and of state changes.
@@ -129,6 +131,7 @@ impl DataNode {
             fork: None,
             placement: Placement::new(now),
             may_take_over: true,
+            is_outside_cache: false,
         }
     }
 

@@ -58,8 +58,6 @@ impl Group {
         let has_replied = |n: &DataNode| {
             n.connected_run().is_some() || n.foreign.is_some_and(Foreign::may_be_successor) && n.cmd.is_up()
         };
-        // A cache does not wait for nodes that are down.
-        let is_skipped = |n: &DataNode| self.is_cache && n.ix != self.primary && n.detector.down();
         // Redis and Valkey pass no id on.
         let is_continued = primary.info.identity.is_none()
             && primary.is_reachable()
@@ -72,7 +70,7 @@ impl Group {
             && primary.group_id() != self.identity.sealed().map(|own| own.group);
         is_replaced_in_place
             || !self.has_node_with_id()
-                && (is_continued || self.nodes.values().all(|n| has_replied(n) || is_skipped(n)))
+                && (is_continued || self.nodes.values().all(|n| has_replied(n) || self.is_dispensable(n)))
     }
 }
 

@@ -340,6 +340,7 @@ impl Sentinel {
         let Some(status) = self.read_status(g, ix, value) else { return };
         self.identity_reported(g, ix, &status);
         self.store_removal_key(g, ix, &status);
+        g.note_members_of_cache(ix, &status);
         let role = status.role;
         let majority = self.picks_by_majority(g) || status.quorum_commit;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
