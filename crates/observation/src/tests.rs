@@ -71,7 +71,7 @@ fn lines_of_replicas_and_databases_are_divided() {
 #[test]
 fn only_an_observer_of_the_kind_backup_is_a_backup() {
     let standby = "tanist_observer0:kind=standby,ip=h,port=2,state=online";
-    let both = format!("{standby} tanist_observer1:kind=backup,ip=h,port=0,state=online");
+    let both = format!("{standby} tanist_observer1:kind=backup,ip=h,port=0,state=online,offset=1,name=2");
     assert_eq!(["", standby, &both].map(|lines| info(lines).backups.len()), [0, 0, 1]);
 }
 

@@ -301,7 +301,9 @@ impl NodeStatus {
             partners: list("partners").filter_map(Partner::parse).collect(),
             is_volatile: flag("volatile"),
 
-            disk: DiskCondition::parse(text("disk")?).unwrap_or(DiskCondition::StateFailed),
+            disk: text("disk").map_or(DiskCondition::Working, |word| {
+                DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)
+            }),
             is_misconf: flag("misconf"),
             slow_disks: list("slow-disks").filter_map(|id| id.parse().ok()).collect(),
             removals: Removals::parse(text("removals").unwrap_or_default()),

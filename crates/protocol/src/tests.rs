@@ -16,7 +16,8 @@ const RELEASED_STATUS: &str = "node-id=<a> run-id=<b> boot=2 group=g role=replic
     majority=1 members=<a>+<e> quorum-commit=1 isolated=0 processes=<e>:3:<f>:6 handover=0 foreign-primary=1 \
     restored=0 disk=append-only-failed misconf=1 newcomer=0 starting=0 incomplete=0 outdated=0";
 
-const REQUIRED_STATUS: &str = "node-id=<a> run-id=<b> role=idle promised-epoch=7 accepted-epoch=6 last-epoch=5 offset=400 voting=0 disk=ok";
+const REQUIRED_STATUS: &str =
+    "node-id=<a> run-id=<b> role=idle promised-epoch=7 accepted-epoch=6 last-epoch=5 offset=400 voting=0";
 
 /// Returns the id that consists of one hexadecimal digit.
 fn id<K>(digit: char) -> Id<K> {
@@ -126,10 +127,7 @@ fn unknown_fields_and_values_of_a_status_are_accepted() {
     let with = |more: &str| NodeStatus::parse(&status_reply(&format!("{REQUIRED_STATUS} {more}"))).unwrap();
     assert_eq!(with("colour=blue link=sideways"), with("priority=100"));
     assert_eq!(with("floor-epoch=4").floor, Some(end(4, u64::MAX)));
-    assert_eq!(
-        NodeStatus::parse(&status_reply(&REQUIRED_STATUS.replace("=ok", "=on-fire"))).unwrap().disk,
-        DiskCondition::StateFailed
-    );
+    assert_eq!(with("disk=on-fire").disk, DiskCondition::StateFailed);
     let Value::Array(mut items) = status_reply(REQUIRED_STATUS) else { unreachable!() };
     items.extend([Value::Bulk("boot".into()), Value::Int(3)]);
     items.extend([Value::Bulk("ex-primary-epoch".into()), Value::Int(-1)]);
