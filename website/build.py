@@ -4,7 +4,6 @@
 The pages are written for GitHub, so mdBook gets a copy with adapted links, and a table of contents from `docs/README.md`.
 """
 
-import json
 import os
 import pathlib
 import re

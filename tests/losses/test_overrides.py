@@ -155,9 +155,6 @@ def test_replica_is_promoted_beside_the_primary(site):
 
 def test_isolated_sentinel_is_ordered_to_fail_over(site):
     (a, b, c), sentinels, early = site.group()
-    # Silent links are replaced only at an age of 15 s. Younger ones wait for TCP, so c could look down for 3 s after the cut.
-    for sentinel in sentinels:
-        sentinel.order("SENTINEL", "DEBUG", "min-link-reconnect-period", 1)
     cut([c, sentinels[2]], [a, b, *sentinels[:2]])
     later = write(a, "later", [b])
     wait("the sentinel to miss the primary", lambda: "sdown" in sentinels[2].info()["master0"])

@@ -291,8 +291,7 @@ fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
         ("capa eof", [Common, Common, Common, Redis]),
         ("capa rdb-channel-repl", [Common, EarlyRedis, EarlyRedis, Redis]),
         ("version 9.1.0", [Common, Valkey, Valkey, Valkey]),
-        ("capa tanist", [Common, Valkey, Valkey, Valkey]),
-        ("capa tanist capa rdb14", [Common, Valkey, Redis, Redis]),
+        ("capa tanist", [Common, Valkey, Redis, Redis]),
         ("rdb-only 1", [Common, Valkey, Redis, Redis]),
     ] {
         let mut w = Fixture::new();

@@ -218,6 +218,9 @@ impl World {
             match &args[0] {
                 b"PING" => wire.down.extend_from_slice(b"+PONG\r\n"),
                 b"REPLCONF" => match p.replicas.link(id, "", self.now).info.replconf(args).unwrap() {
+                    Replconf::Stored if &args[1] == b"tanist-pos" => {
+                        wire.down.extend(format!("+{}\r\n", tanist_replication::FEATURES).bytes())
+                    }
                     Replconf::Stored => wire.down.extend_from_slice(b"+OK\r\n"),
                     Replconf::Ack(ack) => {
                         fault |= p.replicas.ack(id, ack, &p.store.backlog, self.now).is_err()

@@ -75,7 +75,9 @@ impl Scene {
         let session = &mut self.lane(shard).session;
         let text = String::from_utf8(session.for_node().to_vec()).unwrap();
         session.wrote_to_node(text.len());
-        Vec::from_iter(text.lines().filter(|line| !line.starts_with(['*', '$']))).join(" ")
+        let words = Vec::from_iter(text.lines().filter(|line| !line.starts_with(['*', '$'])));
+        // Each attachment begins with a confirmation.
+        words[if words.starts_with(&["TANIST", "CONFIRM"]) { 6 } else { 0 }..].join(" ")
     }
 
     fn output(&self) -> &str {

@@ -20,7 +20,7 @@ fn serve_like_redis(stream: &TcpStream) -> std::io::Result<()> {
     for line in BufReader::new(stream).lines() {
         let reply: &[u8] = match line?.as_str() {
             "PING" => b"+PONG\r\n",
-            "REPLCONF" => b"+OK\r\n",
+            "REPLCONF" => b"-ERR Unrecognized REPLCONF option\r\n",
             "PSYNC" => &snapshot,
             _ => continue,
         };

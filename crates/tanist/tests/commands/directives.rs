@@ -54,7 +54,7 @@ fn tool_hides_the_password_of_its_url() {
     let (port, dir) = (ports::free_block(1).unwrap(), directory("serve"));
     let url = format!("redis://:sesame@{}", node.addr);
     let mut serve = Command::new(PROGRAM);
-    serve.args(["serve", "--url", &url, "--port", &port.to_string()]);
+    serve.args(["serve", "--url", &url, "--listen", &format!("127.0.0.1:{port}")]);
     let mut serve = serve.current_dir(&dir).stdout(std::process::Stdio::null()).spawn().unwrap();
     let is_serving = (0..600).any(|_| {
         std::thread::sleep(std::time::Duration::from_millis(50));

@@ -858,7 +858,7 @@ fn non_utf8_directory_names_work() {
     use std::os::unix::ffi::OsStrExt;
     let mut dir = GroupDir::new("bytes");
     dir.path.set_file_name(std::ffi::OsStr::from_bytes(b"caf\xe9"));
-    succeeds(dir.up(&SINGLE), r"/caf\xe9'");
+    succeeds(dir.up(&SINGLE), r"/caf\xE9'");
     assert!(dir.run(&["status"]).status.success());
     succeeds(dir.run(&["down"]), "stopped");
     assert!(dir.run(&["up", "--detach"]).status.success());

@@ -308,13 +308,14 @@ fn member_with_a_snapshot_from_before_quorum_commit_is_bound_while_it_catches_up
     assert_eq!([c.run(1, "SAVE"), c.run(0, "CONFIG SET quorum-commit yes")], ["OK"; 2]);
     c.advance_times(3, 500);
     c.stop(1);
-    let (id, end) = (c.field(0, "replid"), c.end(0));
+    let (id, node, end) = (c.field(0, "replid"), c.field(0, "node-id"), c.end(0));
     c.members[0].frozen = true;
     c.start(1, 2);
     // Only the reply to its request arrives.
     let wire = c.wires.last_mut().expect("its connection");
-    let options = "+OK\r\n".repeat(String::from_utf8_lossy(&wire.up).matches("REPLCONF").count());
-    wire.down.extend(format!("+PONG\r\n{options}+CONTINUE {id} tanist 0 {end} primary\r\n").bytes());
+    let options = format!("+{}\r\n", tanist_replication::FEATURES)
+        .repeat(String::from_utf8_lossy(&wire.up).matches("REPLCONF").count());
+    wire.down.extend(format!("+PONG\r\n{options}+CONTINUE {id} tanist 0 {end} primary {node}\r\n").bytes());
     c.run_until_idle();
     assert!(c.members[1].world.node.repl.is_fresh_replica());
     assert!(c.run(1, "REPLICAOF NO ONE").starts_with("-ERR This node is a member"));

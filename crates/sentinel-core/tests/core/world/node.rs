@@ -328,7 +328,10 @@ impl Node {
             ("primary-port", port.into()),
             ("priority", self.priority.to_string()),
             ("handover", u8::from(self.handover).to_string()),
-            ("quorum-commit", u8::from(self.quorum_commit).to_string()),
+            (
+                "quorum-commit",
+                u8::from(self.quorum_commit || self.reports_members && !self.members.is_empty()).to_string(),
+            ),
             ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
         let majority = [("majority", u8::from(self.majority).to_string())];

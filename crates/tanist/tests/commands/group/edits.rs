@@ -54,7 +54,7 @@ fn edited_file_is_refused_until_the_edit_is_accepted() {
     group.check(0, &[], false, "edited by hand");
     group.check(0, &["--fix"], false, "--accept-edit keeps");
     for (mistake, why) in [
-        (edited.replace("\r\n", "\n"), "from CR LF to LF"),
+        (edited.replace("\r\n", "\n"), "its line ends"),
         (edited.replace("saved", "saved!"), "correct the edit"),
         (edited.replace("$5\r\nsaved", "$5000\r\nsaved"), "correct the edit"),
         (edited.replace("$1\r\nk\r\n$5\r\nsaved\r\n", "$1\r\nk\r\n"), "correct the edit"),
@@ -95,8 +95,8 @@ fn slips_of_an_edit_are_accepted_or_named_and_lose_no_write() {
         (whole.replace("*1\r\n$8\r\n", ""), Some("correct the edit")),
         (whole.replace("$5\r\nlater", "later"), Some("correct the edit")),
         (whole.replace(FLUSHALL, "*1\r\n$5\r\nMULTI\r\n"), Some("correct the edit")),
-        (edited.replace("\r\n", "\r\r\n"), Some("to CR CR LF")),
-        (edited.replace("\r\n", "\r"), Some("from CR LF to CR.")),
+        (edited.replace("\r\n", "\r\r\n"), Some("its line ends")),
+        (edited.replace("\r\n", "\r"), Some("its line ends")),
         (whole.replace(FLUSHALL, "\r\n"), None),
         (whole.replace(FLUSHALL, "\n\n"), None),
         (whole.replace("#SUM", "\r\n#SUM"), None),
