@@ -108,7 +108,8 @@ impl Candidates {
             _ => (next, now, None),
         };
         let (stored, time) = (counted(link.acked(), copies.syncs), copies.silence(since, now));
-        if stored >= goal && link.acked().received > LogPos::ZERO {
+        // The log of a new group is empty until its first write or ping.
+        if stored >= goal && (link.acked().received > LogPos::ZERO || copies.end == LogPos::ZERO) {
             // The time until the next measurement is no lag.
             last = Some(if stored >= next { Duration::ZERO } else { time });
             self.rounds.insert(id, Round::Running { goal: next, since: now, last });
