@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tanist_resp::Decoder;
 use tanist_runtime::stream::Connector;
-use tanist_runtime::{connect, own_address, tls};
+use tanist_runtime::{connect, own_address, tcp, tls};
 use tanist_sentinel_core::{Input, LinkId, LinkLoss};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -16,6 +16,9 @@ use tokio::task::AbortHandle;
 
 /// Idle time after which TCP keepalive probes start.
 const KEEPALIVE: Duration = Duration::from_secs(15);
+/// A link ends if its host acknowledges no data for this long. TCP's retransmissions back off, so the sentinel would otherwise
+/// notice many seconds late that the host is back.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Read buffer size in bytes.
 const READ_SIZE: usize = 16 * 1024;
 
@@ -106,6 +109,9 @@ async fn run(
             return link_loss(&error);
         }
     };
+    if stream.descriptor().is_some_and(|socket| tcp::limit_silence(&socket, SILENCE_TIMEOUT).is_err()) {
+        return LinkLoss::Reset;
+    }
     let Some((_, local)) = stream.addresses() else { return LinkLoss::Reset };
     let local = connector.source.or_else(|| own_address::instead_of(local.ip(), bind)).unwrap_or(local.ip());
     if inputs.send(Input::LinkUp { link: id, remote: ip, local }).is_err() {
