@@ -91,11 +91,13 @@ impl Sentinel {
     }
 
     /// Returns whether this sentinel has been without a majority of the sentinels for so long that its
-    /// configuration may be outdated. It is not while the primary has the majority of several members.
+    /// configuration may be outdated. It is not while the primary has the majority of several members, or is the last member
+    /// of `auto`, without which no other node can be elected.
     pub(crate) fn is_view_stale(&self, g: &Group) -> bool {
         let limit = g.settings.stale_view;
         let has_majority = |status: &NodeStatus| {
-            !status.is_isolated && status.members.as_ref().is_some_and(|all| all.len() > 1)
+            !status.is_isolated
+                && status.members.as_ref().is_some_and(|all| all.len() > 1 || status.auto.is_some())
         };
         let is_confirmed =
             g.primary_is_up(self.now.mono) && g.primary().status_of_run().is_some_and(has_majority);
@@ -116,7 +118,10 @@ impl Sentinel {
         // The clients that it disconnects can be here before its report.
         let expects_report =
             silence < timing::ISOLATION_REPORT_TIMEOUT && 2 * responding.count() <= g.nodes.len();
-        let is_isolated = |status: &NodeStatus| status.is_isolated || status.quorum_commit && expects_report;
+        let needs_others = |status: &NodeStatus| {
+            status.quorum_commit && status.auto.as_ref().is_none_or(|list| list.nodes.len() != 1)
+        };
+        let is_isolated = |status: &NodeStatus| status.is_isolated || needs_others(status) && expects_report;
         !g.settings.stale_view.is_zero()
             && g.voters() > 1
             && silence > timing::CUT_OFF_TIMEOUT
