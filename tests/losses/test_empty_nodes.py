@@ -8,7 +8,7 @@ from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, await_discovery, begin_quorum_commit
 
-from .checks import accept_loss, has, offer, prevented, recoverable, write
+from .checks import accept_loss, happens, has, named, offer, prevented, recoverable, write
 from .scenario import MARKS, SNAPSHOTS
 
 pytestmark = MARKS
@@ -126,6 +126,55 @@ def test_wiped_primary_with_auto_acknowledges_no_write(site, pause):
     a.start()
     assert not offer([a], "stray")
     prevented([a, b, c], sentinels, early)
+
+
+@pytest.mark.parametrize("pause", [4, 7.3])
+def test_wiped_primary_whose_host_was_off_acknowledges_no_write(site, pause):
+    (a, b, c), sentinels, early = _group_with_auto(site)
+    cut([a], [b, c, *sentinels])
+    a.wipe()
+    time.sleep(pause)
+    heal()
+    a.start()
+    assert not offer([a], "stray")
+    prevented([a, b, c], sentinels, early)
+
+
+def test_new_sentinels_find_the_replica_of_a_primary_that_has_lost_its_log(site):
+    nodes, sentinels, _ = site.group("quorum-commit auto", *SNAPSHOTS, size=2)
+    nodes[0].await_field("tanist_quorum_witnesses", 3)
+    crash(*sentinels, *nodes)
+    for sentinel in sentinels:
+        sentinel.wipe()
+    start(*nodes, *sentinels)
+    prevented(nodes, sentinels, write(agree(nodes, sentinels), "later", nodes))
+
+
+@pytest.mark.parametrize("lost", ["log", "disk"])
+def test_new_sentinels_find_the_members_of_an_empty_primary(site, lost):
+    (a, b, c), sentinels, early = _group_with_auto(site, "appendonly no", 'save ""')
+    crash(a, *sentinels)
+    for server in (*sentinels, a) if lost == "disk" else sentinels:
+        server.wipe()
+    start(a, *sentinels)
+    prevented([a, b, c], sentinels, early)
+
+
+def test_group_without_any_write_begins_quorum_commit(site):
+    nodes = site.nodes("quorum-commit auto", "repl-ping-replica-period 50")
+    site.sentinels(nodes, 3)
+    nodes[0].await_field("tanist_quorum_members", 3)
+
+
+def test_last_sentinel_names_the_last_member(site):
+    (a, b, c), sentinels, early = _group_with_auto(site)
+    sentinels[0].order("SENTINEL SET mymaster stale-view-timeout 2000")
+    for count, node, sentinel in ((2, c, sentinels[2]), (1, b, sentinels[1])):
+        node.shut_down()
+        a.await_field("tanist_quorum_members", count)
+        crash(sentinel)
+    assert not happens(lambda: named(sentinels[0]) != a.host)
+    prevented([a], sentinels[:1], early)
 
 
 def test_members_stop_a_wiped_primary_without_their_sentinels(site):

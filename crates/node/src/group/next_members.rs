@@ -56,7 +56,7 @@ impl Node {
             sentinels: self.commit.monitors.count(now),
             outsider: self.commit.monitors.outsider(now),
             requested: self.commit.candidates.requested.filter(|(_, until)| now < *until).map(|(id, _)| id),
-            has_data: self.data.total_keys() > 0,
+            has_data: self.data.total_keys() > 0 || self.log.changes > 0,
             is_waking: self.commit.quorum.is_waking(now),
         };
         (next_members(&facts), facts.may_need_witnesses())

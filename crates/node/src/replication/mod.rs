@@ -70,6 +70,7 @@ pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
 pub(crate) use membership::Membership;
 pub(crate) use moved::is_notice;
 pub use node_status::{NodeStatus, QuorumStatus};
+pub(crate) use partners::partner_at;
 pub(crate) use pops::takes_job;
 pub(crate) use reads::Reads;
 pub(crate) use role::{Hold, Newcomer, Primary, Recovering, Replica, Role};

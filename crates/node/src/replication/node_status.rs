@@ -129,6 +129,7 @@ impl Repl {
         // After a fence its search has no timeout, and the leader knows its replicas.
         let lacks_data = self.copy.erased.is_some()
             || self.election.may_resume() && self.role.search().is_some_and(Search::may_lack_data);
+        let lacks_list = !log.has_members() && self.expects_members(log) || self.is_sought(log);
         tanist_protocol::NodeStatus {
             node_id: durable.node,
             run_id: s.run,
@@ -172,7 +173,7 @@ impl Repl {
                 .contacts
                 .peers
                 .present_replicas()
-                .filter(|_| self.is_resuming())
+                .filter(|_| self.is_resuming() || lacks_list)
                 .cloned()
                 .collect(),
             partners: self.reported_partners(log),

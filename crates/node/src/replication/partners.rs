@@ -17,7 +17,7 @@ const PARTNER_ABSENCE: Duration = Duration::from_secs(3600);
 pub(super) struct LastLinks(BTreeMap<NodeId, Mono>);
 
 /// Returns the node at the other end of a link, if sentinels could promote it.
-fn partner_at(link: &ReplicaLink) -> Option<Partner> {
+pub(crate) fn partner_at(link: &ReplicaLink) -> Option<Partner> {
     let (host, port) = link.address();
     let id = link.info.id.as_ref().filter(|_| link.info.keeps_data() && port != 0)?;
     Some(Partner { id: id.node, address: Address { host: host.to_owned(), port } })

@@ -14,6 +14,7 @@ use tanist_types::Mono;
 
 /// The role that is in effect.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a node has one role")]
 pub(crate) enum Role {
     Recovering(Recovering),
     Replica(Replica),

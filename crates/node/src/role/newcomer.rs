@@ -7,21 +7,25 @@ use super::NewRole;
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Founding, Newcomer};
+use crate::replication::{Founding, Newcomer, partner_at};
 use std::time::Duration;
 use tanist_protocol::MAX_RECONNECT_PAUSE;
 use tanist_recovery::start::standing::has_log_of_group;
+use tanist_replication::LinkId;
 use tanist_types::Now;
 
 /// Time for which commands for data wait: until a sentinel has connected, and has had a few round trips.
 const CONTACT_TIME: Duration = MAX_RECONNECT_PAUSE.saturating_add(Duration::from_millis(250));
+/// Further time if sentinels can be on other hosts. If this host was off, TCP repeats their attempt only after a second.
+const RETRANSMISSION_TIME: Duration = Duration::from_secs(1);
 
 impl Node {
     /// Begins the wait, at the start of the process.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn await_former_group(&mut self, now: Now) {
+        let time = if self.is_protected() { CONTACT_TIME } else { CONTACT_TIME + RETRANSMISSION_TIME };
         if let Some(primary) = self.repl.role.primary_mut() {
-            primary.newcomer = Newcomer::Waiting(now.mono + CONTACT_TIME);
+            primary.newcomer = Newcomer::Waiting(now.mono + time);
         }
     }
 
@@ -32,6 +36,16 @@ impl Node {
         {
             primary.newcomer = Newcomer::Serving;
             outs.release_paused();
+        }
+    }
+
+    /// Records that the member on the session `by` takes this node for its primary. Sentinels that know no other node find it so.
+    pub(crate) fn note_seeking_member(&mut self, by: SessionId, now: Now, outs: &mut Outputs) {
+        let member = self.repl.replicas.links.get(LinkId(by.0)).and_then(partner_at);
+        self.repl.copy.founding = Founding::Sought;
+        self.yield_to_former_group(by, now, outs);
+        if let Some(member) = member.filter(|_| self.repl.is_without_role()) {
+            self.repl.election.note_replica(member.address);
         }
     }
 

@@ -43,6 +43,12 @@ impl<'a> Election<'a> {
         self.candidates.iter().copied().find(|c| c.node.is_primary)
     }
 
+    /// Returns the status of the primary if it has replied, also as a replica at a new address.
+    pub(super) fn primary_at_any_address(&self) -> Option<&'a NodeStatus> {
+        let id = self.replies.nodes.iter().find(|node| node.is_primary)?.reply.last_status()?.node_id;
+        self.candidates.iter().map(|c| c.status).find(|status| status.node_id == id)
+    }
+
     /// Returns whether a log lists members of quorum commit. Then only entries that a majority has were acknowledged.
     pub(super) fn has_members(&self) -> bool {
         self.candidates.iter().any(|c| c.status.members.is_some())

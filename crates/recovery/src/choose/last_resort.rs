@@ -49,7 +49,7 @@ pub(super) fn most_data<'a>(e: &Election<'a>, obstacle: Obstacle) -> Result<Pick
 /// The nodes are stopped in turn, and the last member is a replica without files. It returns first, and must wait for the others.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn all_members_are_back(e: &Election<'_>) -> bool {
-    let Some(primary) = e.primary().map(|c| c.status).filter(|s| s.auto.is_some()) else { return false };
+    let Some(primary) = e.primary_at_any_address().filter(|s| s.auto.is_some()) else { return false };
     let is_given_up =
         e.policy.identity.zip(primary.identity).is_some_and(|(known, own)| known.replaces(own.generation));
     let lists = e.candidates.iter().filter_map(|c| c.status.auto.as_ref());
@@ -64,7 +64,9 @@ fn all_members_are_back(e: &Election<'_>) -> bool {
         members.filter(has_best_files).is_some_and(|all| all.iter().any(|status| !status.voting));
     let has_nothing = |s: &NodeStatus| s.is_volatile || s.standing.is_blank() && !s.quorum_commit;
     let needed = e.replies.nodes.iter().filter(|node| !node.is_dispensable).count();
-    let has_needed = e.candidates.iter().filter(|c| !c.node.is_dispensable).count() == needed;
+    // A new sentinel may not know all members yet.
+    let has_needed = e.candidates.iter().filter(|c| !c.node.is_dispensable).count() == needed
+        && e.candidates.len() >= latest.nodes.len();
     let are_all_empty = has_needed && e.candidates.iter().all(|c| has_nothing(c.status));
     let has_restarted = !primary.voting || primary.standing.is_blank();
     (has_lost_votes || are_all_empty && has_restarted) && !is_given_up && e.policy.cause != Cause::Switchover

@@ -30,7 +30,7 @@ pub struct Facts<'a> {
     pub outsider: Option<Outsider>,
     /// The replica that an operator has named as the target of a switchover.
     pub requested: Option<NodeId>,
-    /// The group has keys, so it is not being set up.
+    /// The group has keys or has had writes, so it is not being set up.
     pub has_data: bool,
     /// It has just been promoted or has been stalled, so the absence of a node or a witness proves nothing yet.
     pub is_waking: bool,

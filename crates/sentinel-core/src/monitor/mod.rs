@@ -339,6 +339,7 @@ impl Sentinel {
         let at = self.now.mono;
         let Some(status) = self.read_status(g, ix, value) else { return };
         self.identity_reported(g, ix, &status);
+        self.discover_former_replicas(g, ix, &status);
         self.store_removal_key(g, ix, &status);
         g.note_members_of_cache(ix, &status);
         let role = status.role;

@@ -12,7 +12,7 @@ use crate::clients::session::SessionKind;
 use crate::commands::prelude::*;
 use crate::memory::expiry::Reported;
 use crate::output::LogLevel;
-use crate::replication::{Founding, Membership};
+use crate::replication::Membership;
 use tanist_protocol::SyncRefusal;
 use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{
@@ -319,8 +319,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         Replconf::Stored => {
             if info.preconditions.group_of.len() > 1 && !has_log_of_group(ctx.node.repl.election.standing()) {
-                ctx.node.repl.copy.founding = Founding::Sought;
-                ctx.node.yield_to_former_group(ctx.session.id, ctx.now, ctx.outs);
+                ctx.node.note_seeking_member(ctx.session.id, ctx.now, ctx.outs);
             }
             ctx.node.repl.note_connecting_partner(link);
             let is_node = args.get(1).is_some_and(|option| option == b"tanist-pos");
