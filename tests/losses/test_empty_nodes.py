@@ -162,8 +162,9 @@ def test_new_sentinels_find_the_members_of_an_empty_primary(site, lost):
 
 def test_group_without_any_write_begins_quorum_commit(site):
     nodes = site.nodes("quorum-commit auto", "repl-ping-replica-period 50")
-    site.sentinels(nodes, 3)
+    sentinels = site.sentinels(nodes, 3)
     nodes[0].await_field("tanist_quorum_members", 3)
+    prevented(nodes, sentinels, write(nodes[0], "first"))
 
 
 def test_last_sentinel_names_the_last_member(site):

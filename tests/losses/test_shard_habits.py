@@ -1,8 +1,10 @@
 """The members of a shard follow its running nodes, without `CLUSTER FORGET`."""
 
+import time
+
 import pytest
 
-from tests.lab.faults import crash
+from tests.lab.faults import crash, start
 from tests.lab.processes import wait
 from tests.lab.site import await_cluster
 
@@ -73,6 +75,25 @@ def test_five_nodes_shrink_to_one(site):
         _await_members(nodes, count)
     _survives_crash(site, nodes, keys)
     _await_members(nodes, 1)
+
+
+def test_cluster_without_its_replicas_returns_after_a_crash(site):
+    cluster = site.cluster("quorum-commit auto", "cluster-node-timeout 1000", "appendfsync everysec")
+    primaries = [node for node in cluster if node.is_primary()]
+    for node in primaries:
+        node.await_field("tanist_quorum_witnesses", 3)
+    keys = write(_primary(primaries), FIRST)
+    for node in cluster:
+        if node not in primaries:
+            node.shut_down()
+    for node in primaries:
+        node.await_field("tanist_quorum_members", 1)
+    time.sleep(2)
+    crash(*primaries)
+    start(*primaries)
+    wait("all primaries", lambda: all(node.field("tanist_role") == "primary" for node in primaries))
+    assert has(_primary(primaries), keys)
+    site.findings.append("the primary has all keys")
 
 
 def test_spare_takes_over_on_request(site):

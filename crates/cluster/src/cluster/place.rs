@@ -347,6 +347,9 @@ impl Cluster {
         let is_near =
             |id| self.is_connected(id) && !self.health.is_late(id, self.settings.node_timeout / 4, now.mono);
         let has_voters = shard.most_voters(is_near) || shard.active.iter().copied().all(is_near);
+        if !shard.most_voters(is_near) && self.is_last_member() {
+            return self.set_witnesses(Vec::new(), now);
+        }
         let pause = self.witnesses_changed.map_or(Duration::MAX, |at| now.mono.since(at));
         let may_hurry = shard.active.len() > 2 || shard.witnesses.is_empty();
         let is_early = pause < if may_hurry { QUICK_WITNESS_CHANGES } else { WITNESS_CHANGES };
@@ -375,6 +378,20 @@ impl Cluster {
         if next == shard.lead.witnesses || must_wait || has_no_use && self.member.relies_on_witnesses {
             return;
         }
+        self.set_witnesses(next, now);
+    }
+
+    /// MB9: returns whether this primary is the only member and the only voter of its shard's nodes, so that no other can be elected.
+    ///
+    /// The replicas of all shards are stopped. They were most of the witnesses, without which no primary could return after a restart.
+    fn is_last_member(&self) -> bool {
+        let Member { id, is_primary, may_shrink, has_majority, members, .. } = self.member;
+        let is_only = members.into_iter().flatten().eq([id]) && self.map.own_shard().active.len() == 1;
+        is_primary && may_shrink && has_majority && is_only && self.leads()
+    }
+
+    fn set_witnesses(&mut self, next: Vec<NodeId>, now: Now) {
+        let shard = self.map.own_shard();
         let labels: Vec<String> =
             next.iter().filter_map(|id| self.map.record(*id)).map(Record::label).collect();
         let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };

@@ -153,7 +153,8 @@ impl Sentinel {
     /// ID6: adds the former replicas of a restarted primary, if this sentinel has no other way to learn of them.
     pub(super) fn discover_former_replicas(&mut self, g: &mut Group, ix: NodeIx, status: &NodeStatus) {
         // Without its log, a member lists no others.
-        let may_be_member = status.quorum_commit || status.auto.is_some() && status.standing.is_blank();
+        let may_be_member =
+            status.quorum_commit || status.auto.is_some() && !trust::has_data_of_group(status);
         let lacks_list = may_be_member && status.members.is_none() && !g.has_record();
         if ix == g.primary && (g.outage.found_idle_at.is_some() || lacks_list) {
             self.discover_all(g, &status.former_replicas);
