@@ -85,7 +85,7 @@ def test_cluster_without_its_replicas_returns_after_a_crash(site):
     keys = write(_primary(primaries), FIRST)
     for node in cluster:
         if node not in primaries:
-            node.shut_down()
+            node.shut_down("NOSAVE")
     for node in primaries:
         node.await_field("tanist_quorum_members", 1)
     time.sleep(2)
