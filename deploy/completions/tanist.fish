@@ -504,7 +504,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Conn
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to listen on' -r
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on [default: 0.0.0.0, or 127.0.0.1 for --encrypt without --client-cacert]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocket -d 'Also listen on this Unix socket' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocketperm -d 'Permissions of that socket, such as 660 [default: by the umask]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-port -d 'Port on which clients that are configured for sentinels get the address of this proxy' -r
@@ -525,7 +525,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certi
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l no-sessions -d 'Only copy bytes: nodes log no replies, and a failover closes the connections'
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert'
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS. Clients then need no certificate, unless you add --client-cacert'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -719,7 +719,7 @@ _arguments "${_arguments_options[@]}" : \
 (proxy)
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port to listen on]:PORT:_default' \
-'--bind=[Address to listen on]:BIND:_default' \
+'--bind=[Address to listen on \[default\: 0.0.0.0, or 127.0.0.1 for --encrypt without --client-cacert\]]:BIND:_default' \
 '--unixsocket=[Also listen on this Unix socket]:FILE:_default' \
 '--unixsocketperm=[Permissions of that socket, such as 660 \[default\: by the umask\]]:MODE:_default' \
 '--sentinel-port=[Port on which clients that are configured for sentinels get the address of this proxy]:PORT:_default' \
@@ -742,7 +742,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--no-sessions[Only copy bytes\: nodes log no replies, and a failover closes the connections]' \
-'--encrypt[Connect to the primary with TLS. Clients then need no certificate\: use it with --bind 127.0.0.1 or --client-cacert]' \
+'--encrypt[Connect to the primary with TLS. Clients then need no certificate, unless you add --client-cacert]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
