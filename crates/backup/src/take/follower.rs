@@ -283,10 +283,9 @@ impl Follower<'_> {
 fn observe(link: &mut Link, primary: &str) -> Result<()> {
     let request = ["REPLCONF", "capa", "psync2", Observer::OPTION, Observer::Backup.word()];
     match link.client().request(&request) {
-        Err(error) if error.to_string().contains("Unrecognized REPLCONF") => bail!(
-            "{primary} cannot send its log to a backup: Redis and Valkey lack that. Leave out \
-             --follow, or upgrade it"
-        ),
+        Err(error) if error.to_string().contains("Unrecognized REPLCONF") => {
+            bail!("{primary} cannot send its log to a backup: Redis and Valkey lack that. Leave out --follow")
+        }
         reply => reply.map(drop).with_context(|| format!("{primary} refuses REPLCONF")),
     }
 }
