@@ -208,7 +208,8 @@ fn standby_follows_a_restore_of_its_group() {
 #[test]
 fn standby_refuses_a_server_that_would_count_it() {
     let unknown = "+PONG\r\n-ERR Unrecognized REPLCONF option: tanist-observer\r\n".to_owned();
-    let indifferent = format!("+PONG\r\n{}-ERR\r\n+FULLRESYNC {} 0\r\n", "+OK\r\n".repeat(6), "a".repeat(40));
+    let indifferent =
+        format!("+PONG\r\n{}-ERR\r\n+OK\r\n+FULLRESYNC {} 0\r\n", "+OK\r\n".repeat(5), "a".repeat(40));
     for (replies, sends_psync) in [(unknown, false), (indifferent, true)] {
         let mut w = Group::world(STANDBY, 1, PersistentState::fresh(&mut Rng::from_seed(9)));
         make_standby(&mut w.node);
