@@ -49,7 +49,7 @@ def render(values, *options):
 
 
 def named(objects):
-    return [line.split(":")[0] for line in objects["StatefulSet"]["metadata"]["annotations"].get(NAMED, "").splitlines()]
+    return [line.split(":")[0] for line in objects["StatefulSet"]["metadata"].get("annotations", {}).get(NAMED, "").splitlines()]
 
 
 def pod(objects):
