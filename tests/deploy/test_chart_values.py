@@ -19,7 +19,6 @@ UNUSED = [
     ({"backup": {"enabled": True, "keep": "7d"}}, ["backup.enabled", "backup.keep"]),
     ({"backup": True}, ["backup"]),
     ({"backup": {"archive": "s3://b", "keep": "7d", "persistence": {"size": "1Gi"}}}, ["backup.persistence.size"]),
-    ({"networkPolicy": True}, ["networkPolicy"]),
     ({"replica": {"disableCommands": ["config", "KEYS"], "podAntiAffinityPreset": "Hard"}}, ["replica.podAntiAffinityPreset", "replica.disableCommands"]),
     ({"auth": {"existingSecret": "own"}, "pdb": {"minAvailable": 2, "maxUnavailable": 2}}, ["auth.password", "pdb.maxUnavailable"]),
 ]
@@ -70,7 +69,8 @@ def test_names():
     install = ["install", "r", CHART, "--dry-run=client", "--kubeconfig=/dev/null"]
     assert "did you mean quorumCommit?" in helm(*install, values={"quorumcommit": True}).partition("NOTES:")[2]
     assert "quorumcommit" in helm(*install, values={"quorumcommit": True, "strictValues": True}, fails=True)
-    assert "set tls.enabled" in helm(*install, values={"tls": True}, fails=True)
+    for name in ("tls", "networkPolicy"):
+        assert f"set {name}.enabled" in helm(*install, values={name: True}, fails=True)
     # A default that no template reads would be neither used nor named.
     templates = "".join(path.read_text() for path in (CHART / "templates").iterdir())
     assert not [path for path, _ in leaves(defaults) if "resources" not in path and path[-1] not in templates]
