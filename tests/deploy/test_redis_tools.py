@@ -1,5 +1,6 @@
 """Tools and scripts that were made for Redis: redis_exporter, HAProxy, searches in `INFO`, and pods that start in order."""
 
+import copy
 import re
 
 import pytest
@@ -165,7 +166,8 @@ def test_protected_mode_keeps_other_hosts_from_the_metrics(site):
     run("ip", "address", "add", "10.9.9.9/32", "dev", "lo")
     node = site.node("bind 0.0.0.0")
     for member in (node, site.sentinel(node, "bind 0.0.0.0", "protected-mode yes")):
-        remote = Member(site, [], host="10.9.9.9", metrics_port=member.metrics_port)
+        remote = copy.copy(member)
+        remote.host = "10.9.9.9"
         assert "redis_" in member.metrics() and not remote.metrics()
         member.order("ACL SETUSER default >secret")
         assert "redis_" in remote.metrics()
