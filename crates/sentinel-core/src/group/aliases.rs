@@ -141,7 +141,9 @@ impl Sentinel {
         n.confirmed_run = n.confirmed_run.or(removed.confirmed_run);
         n.confirmed_node = n.confirmed_node.or(removed.confirmed_node);
         n.aliases.extend(removed.aliases);
-        if alias && !removed.addr.same(&n.addr) {
+        if !alias {
+            n.placement.moved_from = Some(removed.addr);
+        } else if !removed.addr.same(&n.addr) {
             n.aliases.push(Alias { addr: removed.addr, since: self.now.mono });
         }
         let surplus = n.aliases.len().saturating_sub(timing::MAX_ALIASES);

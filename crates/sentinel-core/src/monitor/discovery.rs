@@ -34,9 +34,7 @@ impl Sentinel {
         for addr in &listed {
             let is_new = self.discover(g, addr.clone()).is_some();
             let is_reader = g.primary().info.readers.iter().any(|reader| reader.same(addr));
-            // The list can be older than the move of a replica.
-            let is_vacated =
-                g.nodes.values().any(|n| n.placement.moved_from.as_ref().is_some_and(|at| at.same(addr)));
+            let is_vacated = g.is_vacated(addr);
             if let Some(n) = g.node_at(addr).and_then(|ix| g.nodes.get_mut(&ix)) {
                 n.is_tentative = (is_reader || is_vacated) && (is_new || n.is_tentative);
             }
@@ -163,7 +161,11 @@ impl Sentinel {
     /// Adds replicas at these addresses.
     pub(super) fn discover_all(&mut self, g: &mut Group, addresses: &[Address]) {
         for addr in addresses.iter().filter_map(usable) {
-            self.discover(g, addr);
+            if g.is_vacated(&addr) {
+                self.discover_tentatively(g, addr);
+            } else {
+                self.discover(g, addr);
+            }
         }
     }
 

@@ -25,6 +25,11 @@ fn after_move(addr: &Addr, ListenerMove { from, to }: ListenerMove) -> Option<Ad
 }
 
 impl Group {
+    /// Returns whether a node has left this address. The lists of other members can be older than that.
+    pub(super) fn is_vacated(&self, addr: &Addr) -> bool {
+        self.nodes.values().any(|n| n.placement.moved_from.as_ref().is_some_and(|at| at.same(addr)))
+    }
+
     /// Returns whether the primary has moved, and no election has announced that yet. Other sentinels adopt an address only with a
     /// later epoch, and the leader sends it to the replicas.
     pub(super) fn has_unannounced_move(&self) -> bool {
@@ -86,7 +91,7 @@ impl Sentinel {
     }
 
     /// Adds a node that is removed again unless it replies, or the primary lists it.
-    fn discover_tentatively(&mut self, g: &mut Group, addr: Addr) {
+    pub(super) fn discover_tentatively(&mut self, g: &mut Group, addr: Addr) {
         if let Some(new) = self.discover(g, addr) {
             g.nodes.entry(new).and_modify(|n| n.is_tentative = true);
         }

@@ -34,8 +34,8 @@ pub(crate) struct Placement {
     pub(super) left_replicas: LeftReplicas,
     /// The address under which a primary has last listed it.
     pub(super) listed_at: Option<crate::links::Addr>,
-    /// Its address before it replaced its listener.
-    pub(super) moved_from: Option<crate::links::Addr>,
+    /// Its address before it replaced its listener, or restarted elsewhere.
+    pub(crate) moved_from: Option<crate::links::Addr>,
 }
 
 impl Placement {
