@@ -86,10 +86,15 @@ class Installation:
         def read():
             return healthy(self.program, "--sentinel", f"{(host or self.hosts[0]).address}:26379", self.password)[0]
 
+        def hosts_of(members):
+            return sorted(member["address"].split(":")[0] for member in members)
+
         def complete_state():
             state = read()
-            lists = [state["nodes"], state["sentinels"], *([state["quorum"]["members"]] if state["quorum"] else [])]
-            return all(sorted(member["address"].split(":")[0] for member in members) == expected for members in lists) and state
+            # Of four hosts, one is a spare.
+            members = hosts_of(state["quorum"]["members"]) if state["quorum"] else expected
+            has_members = members == expected or len(expected) == 4 and len(members) == 3 and set(members) < set(expected)
+            return hosts_of(state["nodes"]) == hosts_of(state["sentinels"]) == expected and has_members and state
 
         assert (state := poll(complete_state, TIMEOUT, 0.2)), read()
         assert state["name"] == self.name
