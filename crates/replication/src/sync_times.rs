@@ -49,7 +49,9 @@ pub struct SyncMeter {
     total: Duration,
     count: u32,
     next_sample: Mono,
-    samples: VecDeque<SyncTimes>,
+    samples: VecDeque<Duration>,
+    /// The last samples that no save excuses.
+    unexcused: VecDeque<Duration>,
     times: Option<SyncTimes>,
 }
 
@@ -76,14 +78,18 @@ impl SyncMeter {
             return;
         };
         (self.total, self.count, self.next_sample) = (Duration::ZERO, 0, now + PERIOD);
-        if self.samples.len() == SAMPLES {
-            self.samples.pop_front();
+        let add_to = |samples: &mut VecDeque<Duration>| {
+            if samples.len() == SAMPLES {
+                samples.pop_front();
+            }
+            samples.push_back(time);
+        };
+        add_to(&mut self.samples);
+        if !(is_saving && (MIN_SLOW_SYNC..PERIOD).contains(&time)) {
+            add_to(&mut self.unexcused);
         }
-        let best = if is_saving && time < PERIOD { Duration::ZERO } else { time };
-        self.samples.push_back(SyncTimes { best, usual: time });
-        let best =
-            self.samples.iter().map(|sample| sample.best).min().filter(|_| self.samples.len() == SAMPLES);
-        let mut all = Vec::from_iter(self.samples.iter().map(|sample| sample.usual));
+        let best = self.unexcused.iter().copied().min().filter(|_| self.unexcused.len() == SAMPLES);
+        let mut all = Vec::from_iter(self.samples.iter().copied());
         all.sort_unstable();
         self.times = Some(SyncTimes { best: best.unwrap_or_default(), usual: all[all.len() / 2] });
     }
@@ -118,6 +124,16 @@ mod tests {
             (&[1, 90, 90, 90, 90, 90], &[1, 1, 1, 90, 90, 90], false, "both have become slow"),
         ] {
             assert_eq!(times(own, false).is_outpaced_by(times(other, false)), is_outpaced, "{case}");
+        }
+    }
+
+    #[test]
+    fn save_postpones_the_verdict_only_by_its_own_time() {
+        let mut meter = SyncMeter::default();
+        for second in 0..6 {
+            meter.record(Duration::from_millis(40));
+            meter.sample(None, second == 4, Mono::from_millis(second * 1_000));
+            assert_eq!(meter.times().unwrap().is_outpaced_by(times(&FAST, false)), second == 5);
         }
     }
 
