@@ -411,13 +411,17 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__cluster__subcmd__create)
-            opts="-h --replicas --dry-run --yes --timeout --user --tls --cacert --cert --key --any-host --help"
+            opts="-h --replicas --quorum-commit --dry-run --yes --timeout --user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --replicas)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --quorum-commit)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -797,6 +801,10 @@ _tanist() {
                 return 0
             fi
             case "${prev}" in
+                --quorum-commit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --fail-on)
                     COMPREPLY=($(compgen -W "note warning critical" -- "${cur}"))
                     return 0
@@ -1029,6 +1037,10 @@ _tanist() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --quorum-commit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --directive)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -1096,6 +1108,10 @@ _tanist() {
                     return 0
                     ;;
                 --port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --quorum-commit)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1270,6 +1286,10 @@ _tanist() {
                     return 0
                     ;;
                 --shards)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --quorum-commit)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1916,6 +1936,10 @@ _tanist() {
                     return 0
                     ;;
                 --down-after)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --quorum-commit)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -59,16 +59,17 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-port -d 'P
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l proxy-port -d 'Port of the proxy [default: its last one, or 6378 with the default --port, or any free one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l name -d 'Name that clients send to the sentinels [default in a new group: tanist]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds [default in a new group: 1s]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does [default: yes, or the nodes\' \'quorum-commit auto\' if they do not sync each write or are too few]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l server-bin -d 'Server program to run, such as /usr/bin/redis-server [default in a new group: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-bin -d 'Sentinel program to run, such as /usr/bin/redis-sentinel [default in a new group: Tanist]' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; the same as --directive \'quorum-commit yes\''
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l tls -d 'Use TLS for all connections, with new certificates in the directory \'tls\''
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the group is ready; stop it with `tanist down`'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l shards -d 'Create a cluster with this many shards, unless a listed host is in one' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does [default: yes, or the nodes\' \'quorum-commit auto\' if they do not sync each write or are too few]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-port -d 'Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
@@ -76,7 +77,6 @@ complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certif
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l existing -d 'Fail instead of beginning a new group; use it on a host that was reinstalled'
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l quorum-commit -d 'Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then [default: TANIST_QUORUM_COMMIT]'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
@@ -106,6 +106,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_se
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "move" -d 'Move these slots with their keys to one shard'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "wait" -d 'Wait until a cluster of containers has no nodes but those in its description'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l replicas -d 'Number of replicas in a shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does [default: yes, or the nodes\' \'quorum-commit auto\' if they do not sync each write or are too few]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
@@ -292,6 +293,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l shards -d 'Test 
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does [default: yes, or the nodes\' \'quorum-commit auto\' if they do not sync each write or are too few]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
@@ -304,7 +306,6 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d '
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxy -d 'Let as many clients again write through tanist proxy, and report their errors and duplicates'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -322,13 +323,13 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l shards -d '
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does [default: yes, or the nodes\' \'quorum-commit auto\' if they do not sync each write or are too few]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinel-bin -d 'Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Print the result as JSON'
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -359,6 +360,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand design" -l measure -d 'Mea
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l prove -d 'Start the deployment on this machine with at most three shards, cause each fault, and measure what it does'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l json -d 'Print the result as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l quorum-commit -d 'With --fix: also set \'quorum-commit yes\', so that a failover loses no acknowledged write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fail-on -d 'The lowest severity that makes the exit status 1' -r -f -a "note\t'Any finding, also a choice that may be intended'
 warning\t'A likely mistake, or worse'
 critical\t'A missed requirement, or a loss of data or service in the next fault'"
@@ -388,7 +390,6 @@ complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-cores -d '
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l reads -d 'Where clients read: primary or replicas [default: primary]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l json -d 'Print the report as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fix -d 'Apply the safe fixes, and save them in the files of the members'
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l quorum-commit -d 'With --fix: also turn on quorum commit, so that a failover loses no acknowledged write'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'

@@ -40,11 +40,11 @@ _arguments "${_arguments_options[@]}" : \
 '--proxy-port=[Port of the proxy \[default\: its last one, or 6378 with the default --port, or any free one\]]:PROXY_PORT:_default' \
 '--name=[Name that clients send to the sentinels \[default in a new group\: tanist\]]:NAME:_default' \
 '--down-after=[How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds \[default in a new group\: 1s\]]:TIME:_default' \
+'--quorum-commit=[Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does \[default\: yes, or the nodes'\'' '\''quorum-commit auto'\'' if they do not sync each write or are too few\]]::yes|no:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to run, such as /usr/bin/redis-server \[default in a new group\: Tanist\]]:PATH:_files' \
 '--sentinel-bin=[Sentinel program to run, such as /usr/bin/redis-sentinel \[default in a new group\: Tanist\]]:PATH:_files' \
-'--quorum-commit[Acknowledge a write when a majority of the nodes has it; the same as --directive '\''quorum-commit yes'\'']' \
 '--tls[Use TLS for all connections, with new certificates in the directory '\''tls'\'']' \
 '--detach[Return when the group is ready; stop it with \`tanist down\`]' \
 '-h[Print help]' \
@@ -55,6 +55,7 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group \[default\: TANIST_GROUP, that of the running group, or mymaster\]]:NAME:_default' \
 '--shards=[Create a cluster with this many shards, unless a listed host is in one]:COUNT:_default' \
+'--quorum-commit=[Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does \[default\: yes, or the nodes'\'' '\''quorum-commit auto'\'' if they do not sync each write or are too few\]]::yes|no:_default' \
 '--sentinel-port=[Port of the sentinels \[default\: that in /etc/tanist/sentinel.conf, or that of the running group\]]:PORT:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
@@ -62,7 +63,6 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--existing[Fail instead of beginning a new group; use it on a host that was reinstalled]' \
-'--quorum-commit[Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then \[default\: TANIST_QUORUM_COMMIT\]]' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
@@ -112,6 +112,7 @@ _arguments "${_arguments_options[@]}" : \
             (create)
 _arguments "${_arguments_options[@]}" : \
 '--replicas=[Number of replicas in a shard]:COUNT:_default' \
+'--quorum-commit=[Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does \[default\: yes, or the nodes'\'' '\''quorum-commit auto'\'' if they do not sync each write or are too few\]]::yes|no:_default' \
 '--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
@@ -383,6 +384,7 @@ _arguments "${_arguments_options[@]}" : \
 '--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
+'--quorum-commit=[Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does \[default\: yes, or the nodes'\'' '\''quorum-commit auto'\'' if they do not sync each write or are too few\]]::yes|no:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
@@ -395,7 +397,6 @@ _arguments "${_arguments_options[@]}" : \
 '(-u --node --sentinel --cluster)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
-'(--server-bin --sentinel-bin)--quorum-commit[Acknowledge a write when a majority of the nodes has it, with the settings of \`tanist up --quorum-commit\`]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -425,13 +426,13 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 '--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
+'--quorum-commit=[Acknowledge a write when a majority of the nodes has it; =no replicates asynchronously, as Redis does \[default\: yes, or the nodes'\'' '\''quorum-commit auto'\'' if they do not sync each write or are too few\]]::yes|no:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
 '--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
 '--json[Print the result as JSON]' \
-'(--server-bin --sentinel-bin)--quorum-commit[Acknowledge a write when a majority of the nodes has it, with the settings of \`tanist up --quorum-commit\`]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -470,6 +471,7 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (doctor)
 _arguments "${_arguments_options[@]}" : \
+'--quorum-commit=[With --fix\: also set '\''quorum-commit yes'\'', so that a failover loses no acknowledged write]::yes|no:_default' \
 '--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:((note\:"Any finding, also a choice that may be intended"
 warning\:"A likely mistake, or worse"
 critical\:"A missed requirement, or a loss of data or service in the next fault"))' \
@@ -501,7 +503,6 @@ critical\:"A missed requirement, or a loss of data or service in the next fault"
 '--reads=[Where clients read\: primary or replicas \[default\: primary\]]:NODES:_default' \
 '--json[Print the report as JSON]' \
 '(--json)--fix[Apply the safe fixes, and save them in the files of the members]' \
-'--quorum-commit[With --fix\: also turn on quorum commit, so that a failover loses no acknowledged write]' \
 '-y[With --fix\: do not ask]' \
 '--yes[With --fix\: do not ask]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \

@@ -1,6 +1,6 @@
 # A cluster of three shards with two nodes each, and a proxy that gives applications one address. The first node forms it.
 #
-#     TANIST_QUORUM_COMMIT=yes docker compose -f deploy/docker/compose-cluster.yaml up --detach --wait
+#     docker compose -f deploy/docker/compose-cluster.yaml up --detach --wait
 #
 # All containers run on one host, so this protects from crashes, not from the loss of the host.
 

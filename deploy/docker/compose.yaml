@@ -1,6 +1,6 @@
 # Three data nodes with a sentinel each, and a proxy that gives applications one address.
 #
-#     TANIST_QUORUM_COMMIT=yes docker compose -f deploy/docker/compose.yaml up --detach --wait
+#     docker compose -f deploy/docker/compose.yaml up --detach --wait
 #
 # All containers run on one host, so this protects from crashes, not from the loss of the host.
 
@@ -12,7 +12,6 @@ x-member: &member
     TANIST_TOPOLOGY: /etc/tanist/topology.conf
     TANIST_PASSWORD: ${TANIST_PASSWORD:-}
     TANIST_QUORUM_COMMIT: ${TANIST_QUORUM_COMMIT:-}
-    TANIST_QUORUM_COMMIT_WAIT: ${TANIST_QUORUM_COMMIT_WAIT:-2000}
   configs:
     - source: topology
       target: /etc/tanist/topology.conf

@@ -24,7 +24,7 @@ pytestmark = [
 TIMEOUT = 40
 NODE = ("appendonly yes", "maxmemory 200mb", "enable-debug-command yes", "enable-protected-configs yes")
 # Only the cases of these rules avoid their notes.
-USUAL_NOTES = ("no-backup", "info-misleads-tools", "recommended-setting")
+USUAL_NOTES = ("no-backup",)
 CASES = []
 
 
@@ -145,14 +145,12 @@ setting("idle-link-timeout", "repl-timeout 10")
 setting("memory-limit", "maxmemory 0", tanist=True)
 setting("clients-unlimited", "maxclients 9", slice(1))
 setting(
-    "info-misleads-tools",
     "compatible-info auto",
     tanist=True,
     classic=False,
     before=lambda site: site.everywhere("CONFIG SET compatible-info yes"),
 )
 setting(
-    "recommended-setting",
     "replicate-settings no",
     tanist=True,
     classic=False,

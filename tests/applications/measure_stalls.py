@@ -14,7 +14,7 @@ from tests.figures import cell, print_table
 from tests.lab.faults import send
 from tests.lab.namespaces import isolate
 from tests.lab.resp import Link
-from tests.lab.site import SHIPPED_TIMEOUTS, Site
+from tests.lab.site import Site
 
 from .test_cluster_proxy import SLOTS, Cluster
 
@@ -66,7 +66,7 @@ def measure_stalls(program: pathlib.Path, runs: int = 10):
         "The slot moves.": move,
     }
     direct, proxied, stop, gaps = [], [], threading.Event(), collections.defaultdict(list)
-    with Site(program, timeouts=SHIPPED_TIMEOUTS) as site, concurrent.futures.ThreadPoolExecutor(7) as pool:
+    with Site(program, timeouts={}) as site, concurrent.futures.ThreadPoolExecutor(7) as pool:
         cluster = Cluster(site, "quorum-commit yes")
         writers = [pool.submit(write_directly, node.port, direct, stop) for node in cluster.nodes]
         writers.append(pool.submit(write_through, cluster.proxy, proxied, stop))

@@ -11,13 +11,13 @@ import time
 import pytest
 
 from tests.lab.processes import wait
-from tests.lab.site import SHIPPED_TIMEOUTS, Site
+from tests.lab.site import Site
 
 from . import applications, promises
 from .deployments import MIXED, Cluster, Group, ProxiedCluster, await_primary
 from .outcomes import LEGEND, Outcome, table
 
-SITE = {"lines": ("dir data", *Site.lines, "quorum-commit-wait 2000"), "timeouts": SHIPPED_TIMEOUTS, "has_hosts": True}
+SITE = {"lines": ("dir data", *Site.lines), "timeouts": {}, "has_hosts": True}
 pytestmark = [
     pytest.mark.needs("nft", "node", "npm", "sidekiq", download=applications.install),
     pytest.mark.site(**SITE),

@@ -55,7 +55,7 @@ def install(group):
     assert len(block.splitlines()) == 2, "at most six commands for a group on three hosts"
     first, second, third = group.hosts
     if not group.kind.quorum:
-        block = block.replace(" --quorum-commit", "")
+        block = f"{block.rstrip()} --quorum-commit=no\n"
     if group.kind.named:
         # As with keepalived: every host can bind every address.
         for host in group.all:
@@ -91,17 +91,17 @@ def install(group):
 
 
 def turn_on_quorum_commit(group):
-    [switch] = group.tutorial.blocks("3. Turn on quorum commit", 1)
     if group.kind.quorum:
         with group.writing("turn on quorum commit"):
-            expect(switch.splitlines()[-1], group.run(group.primary()[1][0], commands(switch)))
+            switch = "tanist join 10.0.0.1 10.0.0.2 10.0.0.3 --quorum-commit"
+            expect("quorum commit is on, with 3 of 3 nodes", group.run(group.primary()[1][0], switch))
         require_saved_quorum_commit(group)
 
 
 def lose_a_host(group):
     """Without quorum commit, the clients may lose writes."""
-    _, state = group.tutorial.blocks("4. Lose a host", 2)
-    group.tutorial.blocks("5. Bring the host back", 1)
+    _, state = group.tutorial.blocks("3. Lose a host", 2)
+    group.tutorial.blocks("4. Bring the host back", 1)
     first, second, _ = group.hosts
 
     def lose():

@@ -16,10 +16,9 @@ import pytest
 
 from tests.lab.faults import firewall, heal
 from tests.lab.processes import certificate, wait
-from tests.lab.site import SHIPPED_TIMEOUTS
 from tests.lab.writes import Client, Writer
 
-pytestmark = [pytest.mark.extra, pytest.mark.needs("openssl", "nft"), pytest.mark.site(timeouts=SHIPPED_TIMEOUTS)]
+pytestmark = [pytest.mark.extra, pytest.mark.needs("openssl", "nft"), pytest.mark.site(timeouts={"down-after-milliseconds": 5000, "silent-after-milliseconds": 300})]
 TLS_PORT = 6443
 CONNECTIONS = 2000
 # Percent of all packets, and for how many seconds.
@@ -31,7 +30,6 @@ SCRIPT = "local stop = os.clock() + 3 while os.clock() < stop do end"
 @pytest.fixture(autouse=True)
 def primary(site):
     """The primary of three nodes, which also accepts TLS."""
-    assert "silent-after-milliseconds" in SHIPPED_TIMEOUTS
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     file, key = certificate(site.directory / "node.crt")

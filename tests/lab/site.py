@@ -10,14 +10,11 @@ import shutil
 import socket
 import tempfile
 
-from . import ROOT
 from .members import Member, Server
 from .processes import TIMEOUT, output, run, start, wait
 
 PORT, SENTINEL_PORT = 6379, 26379
 PASSWORD = "secret"
-# The settings of the sentinels in the packages.
-SHIPPED_TIMEOUTS = dict(re.findall(r"^sentinel (\S+) mymaster (\d+)$", (ROOT / "deploy/sentinel.conf").read_text(), re.MULTILINE))
 
 
 class Site(contextlib.ExitStack):

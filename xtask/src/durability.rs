@@ -27,7 +27,7 @@ pub(crate) struct Durability {
     comparison: Comparison,
 }
 
-/// The values that `tanist durability` changes, as they are in a node without a configuration file.
+/// The values that `tanist durability` changes, as they are in Redis without a configuration file.
 const DEFAULTS: [(&str, &str); 2] = [("appendonly", "no"), ("save", "3600 1 300 100 60 10000")];
 const QUORUM: &str = "quorum-commit yes";
 const ALWAYS: &str = "appendfsync always";
@@ -122,6 +122,7 @@ fn measure(tanist: &Path, contender: &Contender, directives: &[&str]) -> Result<
     let lines = defaults.iter().map(String::as_str).chain(directives.iter().copied());
     let faults = FAULTS.iter().filter(|(fault, _)| !needs_operator(directives, fault));
     let mut args = vec!["durability", "--rate", RATE];
+    args.extend((!directives.contains(&QUORUM)).then_some("--quorum-commit=no"));
     args.extend(faults.flat_map(|(fault, _)| ["--fault", fault]));
     args.extend(lines.flat_map(|line| ["--directive", line]));
     contender.measure(tanist, &args)
@@ -211,7 +212,13 @@ fn label(node: &Value) -> String {
     let line =
         |name: &&str| format!("`{name} {}`", if value(name).is_empty() { "\"\"" } else { value(name) });
     let lines = names.iter().map(line).collect::<Vec<_>>().join(", ");
-    if is_default { format!("the defaults: {lines}") } else { lines }
+    if is_default {
+        format!("the defaults of Redis: {lines}")
+    } else if value("quorum-commit") == "yes" && value("appendfsync") == "always" {
+        format!("the defaults of Tanist: {lines}")
+    } else {
+        lines
+    }
 }
 
 fn thousands(number: u64) -> String {
@@ -246,7 +253,7 @@ mod tests {
         let stored = row(&[report("yes", 0), report("yes", 0)]).unwrap();
         assert!(stored.starts_with("| v | `appendonly yes`, `appendfsync everysec` | none of 8,000 lost |"));
         let default = row(&[report("no", 0), report("no", 1007)]).unwrap();
-        assert!(default.contains("| the defaults: `appendonly no`, `save 3600 "), "{default}");
+        assert!(default.contains("| the defaults of Redis: `appendonly no`, `save 3600 "), "{default}");
         assert!(default.contains("| **up to 1,007 lost** (1.5 s of writes) | no result |"), "{default}");
     }
 

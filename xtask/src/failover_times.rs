@@ -1,13 +1,11 @@
 //! `cargo xtask failover-times`: how long writes stop after a crashed process and after a lost host, as a table in the
-//! manual. All servers are measured in one run, with the sentinel settings that the packages install.
+//! manual. All servers are measured in one run, with the same timeout. Tanist also has its heartbeats.
 
 use std::fmt::Write as _;
-use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Args;
 use serde_json::Value;
-use xtask::shell::root;
 
 use crate::comparison::{Comparison, time};
 
@@ -17,7 +15,7 @@ pub(crate) struct FailoverTimes {
     /// Number of drills for each cell
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// down-after-milliseconds, without heartbeats [default: the settings of deploy/sentinel.conf]
+    /// down-after-milliseconds, without heartbeats [default: 5000, with heartbeats]
     #[arg(long, value_name = "MS")]
     down_after: Option<u64>,
     #[command(flatten)]
@@ -31,24 +29,21 @@ const FAULTS: [(&str, &str); 2] =
 /// Writes per second of each client: enough to measure a gap of a few milliseconds.
 const RATE: &str = "500";
 
+/// The usual `down-after-milliseconds` of Redis. With its default of 30 seconds, the comparison would say little.
+const DOWN_AFTER_MS: u64 = 5000;
+
 /// How long a failover may take after `down-after-milliseconds`. A second election of Redis takes minutes.
 const FAILOVER_TIMEOUT_MS: u64 = 5000;
 
 impl FailoverTimes {
     pub(crate) fn run(&self) -> Result<()> {
         let (tanist, contenders) = (self.comparison.tanist()?, self.comparison.contenders()?);
-        let shipped = fs::read_to_string(root().join("deploy/sentinel.conf"))?;
-        let down_after = self.down_after.map_or_else(|| setting(&shipped, "down-after-milliseconds"), Ok)?;
+        let down_after = self.down_after.unwrap_or(DOWN_AFTER_MS);
         let limit = down_after + FAILOVER_TIMEOUT_MS;
         let mut options = vec![format!("--down-after={down_after}"), format!("--rate={RATE}")];
         options.push(format!("--patience={}", limit.div_ceil(1000) + 5));
-        for name in ["failover-timeout", "parallel-syncs"] {
-            options.push(format!("--sentinel-directive=sentinel {name} %name% {}", setting(&shipped, name)?));
-        }
-        let silent_after = format!(
-            "--sentinel-directive=silent-after-milliseconds {}",
-            setting(&shipped, "silent-after-milliseconds")?
-        );
+        options.push("--sentinel-directive=sentinel failover-timeout %name% 60000".to_owned());
+        let silent_after = "--sentinel-directive=silent-after-milliseconds 300";
         let down_for = format!("--down-for={limit}");
 
         let mut table = String::new();
@@ -58,7 +53,7 @@ impl FailoverTimes {
             args.extend((fault == "cut-off").then_some(down_for.as_str()));
             let jobs: Vec<_> = (0..self.runs).flat_map(|_| &contenders).collect();
             let reports = self.comparison.run_all(&jobs, |server| {
-                let own = (server.is_tanist() && self.down_after.is_none()).then_some(silent_after.as_str());
+                let own = (server.is_tanist() && self.down_after.is_none()).then_some(silent_after);
                 server.measure(&tanist, &[&args[..], own.as_slice()].concat())
             })?;
             if table.is_empty() {
@@ -76,15 +71,6 @@ impl FailoverTimes {
         self.comparison.print(&table, &note);
         Ok(())
     }
-}
-
-/// Returns the number that a sentinel's configuration sets for its group.
-fn setting(config: &str, name: &str) -> Result<u64> {
-    let value = config.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        ["sentinel", found, _, value] if found == name => value.parse().ok(),
-        _ => None,
-    });
-    value.with_context(|| format!("deploy/sentinel.conf does not set {name}"))
 }
 
 /// Describes the gaps of several drills. A drill without a failover counts as longer than all others.
@@ -116,13 +102,5 @@ mod tests {
         };
         let drills = [drill("node-1", 3.0), drill("node-2", 5100.0), drill("node-3", 12.0)];
         assert_eq!(cell(drills.iter()), "5.1 s (12 ms to no failover in time)");
-    }
-
-    #[test]
-    fn shipped_configuration_has_the_settings() {
-        let shipped = fs::read_to_string(root().join("deploy/sentinel.conf")).unwrap();
-        for name in ["down-after-milliseconds", "failover-timeout", "parallel-syncs"] {
-            setting(&shipped, name).unwrap();
-        }
     }
 }

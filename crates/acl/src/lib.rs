@@ -11,7 +11,6 @@
 //! - `denied`: the errors of denied commands.
 //! - `log`: the entries of `ACL LOG`.
 //! - `file`: the ACL file.
-//! - `replicated`: changes of users as entries of a replication log.
 //! - `reply`: the replies of `ACL GETUSER` and `ACL LOG`.
 //!
 //! Syntax, meaning and error texts are those of Valkey 9.1.
@@ -23,7 +22,6 @@ mod denied;
 mod edit;
 mod file;
 mod log;
-mod replicated;
 mod reply;
 mod rules;
 mod selector;
@@ -32,7 +30,6 @@ mod user;
 pub use denied::{Denied, Reason};
 pub use edit::random_password;
 pub use log::{Context, Denial, Denials, Entry};
-pub use replicated::{ReplicatedUsers, UserChange, UsersBasis, UsersEntry};
 pub use rules::{RuleError, merged};
 pub use selector::Selector;
 pub use user::{Password, User};

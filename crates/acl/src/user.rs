@@ -1,6 +1,7 @@
 //! A user: name, passwords and permissions.
 
 use super::selector::Selector;
+use super::{AclContext, RuleError};
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
@@ -79,6 +80,17 @@ impl User {
             has_all: false,
             ..User::all_permissions(name)
         }
+    }
+
+    /// Returns the user whose [`words`](Self::words) these are.
+    ///
+    /// # Errors
+    /// If a rule is invalid on this node.
+    pub fn from_words(name: &[u8], words: &[Vec<u8>], context: AclContext<'_>) -> Result<User, RuleError> {
+        let mut user = User::without_permissions(name, false);
+        words.iter().try_for_each(|rule| user.apply(rule, AclContext { channels: false, ..context }))?;
+        user.finish_rules();
+        Ok(user)
     }
 
     /// Replaces all passwords by this one; an empty one means that none is needed.

@@ -16,6 +16,32 @@ use crate::host;
 /// The command that starts quorum commit.
 pub const START: [&str; 4] = ["CONFIG", "SET", "quorum-commit", "yes"];
 
+/// Returns whether a running node leaves the choice to the tools, and `yes` is their default for it. See
+/// [`tanist_topology::quorum_commit`].
+pub(crate) fn is_default_for(node: &mut Client) -> Result<bool> {
+    let syncs = [("appendonly", "yes"), ("appendfsync", "always"), ("no-appendfsync-on-rewrite", "no")];
+    // `CONFIG` may be renamed.
+    let syncs_each_write =
+        syncs.iter().all(|(name, value)| node.setting(name).is_ok_and(|own| own == *value));
+    let is_open =
+        node.describe()?.leaves_unchosen("quorum-commit") && node.setting("quorum-commit")? == "auto";
+    Ok(syncs_each_write && (is_open || node.setting("quorum-commit")? == "yes"))
+}
+
+/// Gives a running node what `yes` implies besides the directive, and saves both in its file if it has one.
+pub fn complete_and_save(node: &mut Client) -> Result<()> {
+    let info = node.describe()?;
+    let lacks_syncs =
+        info.has_aof && info.leaves_unchosen("appendfsync") && node.setting("appendfsync")? != "always";
+    if lacks_syncs && node.setting("quorum-commit")? == "yes" {
+        node.request(&["CONFIG", "SET", "appendfsync", "always"])?;
+    }
+    if info.process.config_file.is_some() {
+        node.request(&["CONFIG", "REWRITE"])?;
+    }
+    Ok(())
+}
+
 /// What a node has reported about itself.
 #[derive(Clone, Debug)]
 pub struct Report {
@@ -77,7 +103,9 @@ pub fn require_new(founder: &Report, others: &[Report]) -> Result<()> {
         if status.readiness.is_loading() {
             bail!("{address} is still loading its files");
         } else if other.has_past() {
-            bail!("{address} has the files of an earlier group, so this node waits for the sentinels");
+            bail!(
+                "{address} has the files of an earlier group, so this node waits for the sentinels. To begin a new group with that data, list that node first"
+            );
         } else if !other.follows(&founder.address) {
             // It may belong to another deployment.
             bail!("{address} does not wait for this node as its primary");

@@ -11,10 +11,18 @@ use tanist_observation::{Absence, Cause, Info};
 use tanist_topology::Topology;
 
 /// Returns the deployment of a topology file whose lines are separated by `; `. `abc` stands for three nodes.
-fn topology(lines: &str) -> Deployment {
+fn with_defaults(lines: &str) -> Deployment {
     let text =
         lines.replace("abc", "node a; node b; node c").replace("; ", "\n").replace('+', "node-directive ");
     Deployment::of_topology(&Topology::parse(text.as_bytes(), "t").unwrap()).unwrap()
+}
+
+/// The same, but without quorum commit and the append-only file, unless the lines name them.
+fn topology(lines: &str) -> Deployment {
+    let absent = [("quorum-commit", "quorum-commit no; "), ("appendonly", "+appendonly no; ")];
+    let first =
+        String::from_iter(absent.iter().filter(|(name, _)| !lines.contains(name)).map(|(_, line)| *line));
+    with_defaults(&(first + lines))
 }
 
 fn member_file(name: &str, lines: &str) -> Result<MemberFile, String> {
@@ -40,6 +48,19 @@ fn report(deployment: &Deployment) -> Report {
 fn outcome(deployment: &Deployment, fault: Fault) -> String {
     let seen = report(deployment).faults.into_iter().find(|seen| seen.fault == fault).unwrap();
     format!("{}, {}", seen.loss, seen.downtime)
+}
+
+#[test]
+fn defaults_lose_nothing() {
+    for lines in ["abc", "shards 3; abc; node b 1; node c 1; node a 1"] {
+        for fault in [Fault::Process, Fault::Host, Fault::HostCutOff, Fault::Power] {
+            let outcome = outcome(&with_defaults(lines), fault);
+            assert!(
+                outcome.starts_with("nothing") && !outcome.contains("repaired"),
+                "{lines}, {fault:?}: {outcome}"
+            );
+        }
+    }
 }
 
 #[test]
@@ -305,7 +326,7 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
         (always, NodeHost { lacks_append_only_file: true, ..saved.clone() }),
         (always, with_file("appenddirname other")),
         (always, with_file("maxmemroy 1gb")),
-        (always, NodeHost { has_newer_file: true, ..with_file("dir /data") }),
+        (always, NodeHost { has_newer_file: true, ..with_file("dir /data\nsave 1 1") }),
         (always, NodeHost { has_newer_file: true, ..with_file("appendonly yes") }),
         (always, with_file("maxmemory 5mb\nmaxmemory-policy allkeys-lru")),
         ("+save 1 1", with_file("appendonly yes")),
@@ -519,7 +540,9 @@ fn any_five_of_more_nodes_may_be_the_members_of_quorum_commit() {
 #[test]
 fn fix_of_a_difference_keeps_the_safer_value() {
     for line in ["appendonly yes", "min-replicas-max-lag 1"] {
-        let findings = report(&topology(&format!("node a; node b; member-directive b 6379 {line}"))).findings;
+        let findings =
+            report(&topology(&format!("node a; node b; +appendonly no; member-directive b 6379 {line}")))
+                .findings;
         let finding = findings.iter().find(|finding| finding.rule == "settings-differ").unwrap();
         assert!(
             finding.members == ["a:6379"] && finding.fix.starts_with(&format!("Set `{line}`")),
@@ -1124,7 +1147,8 @@ fn reporting(field: &str, value: &str) -> Option<NodeState> {
 #[test]
 fn timeouts_and_disks_of_nodes_without_slots_count() {
     let mut cluster = topology("shards 1; abc");
-    cluster.spare_nodes.push(Node { state: reporting("tanist_disk_free", "0"), ..Node::default() });
+    let config = tanist_config::ServerConfig::of_redis().into();
+    cluster.spare_nodes.push(Node { state: reporting("tanist_disk_free", "0"), config, ..Node::default() });
     assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, 16.3 s");
     assert!(report(&cluster).doubts.contains("saving-fails"));
 }

@@ -8,7 +8,7 @@ use tanist_advice::rules::{Finding, Severity};
 use tanist_advice::units::Bytes;
 use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
 use tanist_observation::{Database, Info};
-use tanist_topology::{Topology, recommended};
+use tanist_topology::Topology;
 use tanist_types::Rng;
 
 const LAYOUTS: [&str; 5] = [
@@ -57,7 +57,8 @@ fn sometimes<T: Copy>(rng: &mut Rng, odds: u64, values: &[T]) -> Option<T> {
 
 /// Returns a running deployment whose nodes use this many bytes. Host `a` has 24 GB, and the others have 16.
 fn running(layout: &str, used: u64) -> Deployment {
-    let topology = Topology::parse(layout.replace("; ", "\n").as_bytes(), "t").unwrap();
+    let text = format!("{layout}; quorum-commit no; node-directive appendonly no").replace("; ", "\n");
+    let topology = Topology::parse(text.as_bytes(), "t").unwrap();
     let mut deployment = Deployment { is_running: true, ..Deployment::of_topology(&topology).unwrap() };
     for node in &mut deployment.nodes {
         let total: u64 = if node.member.host == "a" { 24 << 30 } else { 16 << 30 };
@@ -65,8 +66,7 @@ fn running(layout: &str, used: u64) -> Deployment {
         let (is_replica, system_memory) = (!node.is_primary, Some(total));
         let mut info = Info { used_memory: used, system_memory, databases, is_replica, ..Info::default() };
         info.process.config_file = Some("node.conf".into());
-        node.state =
-            Some(NodeState { info, recommendable: recommended::OF_NODES.into(), ..NodeState::default() });
+        node.state = Some(NodeState { info, ..NodeState::default() });
     }
     deployment
 }

@@ -90,7 +90,8 @@ fn node_settings(topology: &Topology) -> Vec<String> {
     let configs: Vec<ServerConfig> = (1..=topology.nodes.len()).filter_map(read).collect();
     let any = |has: &dyn Fn(&ServerConfig) -> bool| configs.iter().any(has);
 
-    let has_quorum_commit = topology.quorum_commit || any(&|config| config.quorum_commit.is_required());
+    let has_quorum_commit =
+        topology.quorum_commit == Some(true) || any(&|config| config.quorum_commit.is_required());
     let findings = [
         (
             any(&|config| config.replicaof.is_some()),

@@ -42,8 +42,6 @@ choices! {
     AppendFsync { EverySec = "everysec", Always = "always", No = "no" }
     /// Whether a cluster node stops if it cannot save its configuration file.
     ClusterConfigSave { Sync = "sync", BestEffort = "best-effort" }
-    /// Whether `INFO` omits the additions that tools for Redis would misread.
-    CompatibleInfo { Auto = "auto", Yes = "yes", No = "no" }
     /// The strongest compression of replication; `yes` is LZ4.
     Compression { No = "no", Yes = "yes", Lz4 = "lz4", Zstd = "zstd" }
     /// Whether clients have the commands of a module; `auto` needs a `loadmodule` line.
@@ -54,8 +52,8 @@ choices! {
     ProtectedAction { No = "no", Yes = "yes", Local = "local" }
     /// Whether a write needs a majority of the nodes; with `auto`, whenever the group can fail over with that.
     QuorumCommit { No = "no", Yes = "yes", Auto = "auto" }
-    /// What the reads on a replica return.
-    ReplicaReads { Local = "local", Committed = "committed", Linearizable = "linearizable" }
+    /// What the reads on a replica return; with `auto`, that follows from its part in quorum commit.
+    ReplicaReads { Auto = "auto", Local = "local", Committed = "committed", Linearizable = "linearizable" }
     /// Format of log lines.
     LogFormat { Legacy = "legacy", Logfmt = "logfmt", Json = "json" }
     /// Format of timestamps in the log.
@@ -75,7 +73,7 @@ choices! {
     PropagationError { Ignore = "ignore", Panic = "panic", PanicOnReplicas = "panic-on-replicas", Salvage = "salvage" }
     /// Whether snapshots of newer versions are rejected.
     RdbVersionCheck { Strict = "strict", Relaxed = "relaxed" }
-    /// The version of the replicas that run Redis.
+    /// The version of the replicas that run Redis and do not report it.
     RedisVersion { V8_0 = "8.0", V8_2 = "8.2", V8_4 = "8.4", V8_6 = "8.6", V8_8 = "8.8" }
     /// The version of Redis that clients see.
     ReportedVersion { V7_2 = "7.2.4", V7_4 = "7.4.0", V8_8 = "8.8.0" }
@@ -95,18 +93,6 @@ choices! {
     TlsAuthClients { No = "no", Yes = "yes", Optional = "optional" }
     /// The certificate field with the user name of a TLS client.
     TlsAuthUser { Cn = "CN", Uri = "URI", Off = "off" }
-}
-
-impl CompatibleInfo {
-    /// Returns whether it is in effect in a process that was started under this path or name.
-    #[must_use]
-    pub fn applies_to(self, program: &str) -> bool {
-        let name = program.rsplit('/').next().unwrap_or_default();
-        match self {
-            CompatibleInfo::Auto => name.starts_with("redis-") || name.starts_with("valkey-"),
-            choice => choice == CompatibleInfo::Yes,
-        }
-    }
 }
 
 impl QuorumCommit {

@@ -2,12 +2,13 @@
 //!
 //! No I/O: bytes in, values and bytes out. [`mod@file`] parses the syntax that both files share, [`rewrite`]
 //! changes a file in place, and [`ServerConfig`] holds the values of `redis.conf`. The directives are listed
-//! in `table.rs`.
+//! in `table.rs`, and `defaults.rs` has the defaults that depend on other directives.
 
 #![forbid(unsafe_code)]
 
 pub mod choice;
 mod codec;
+mod defaults;
 mod directive;
 pub mod file;
 mod foreign;
@@ -32,4 +33,4 @@ pub use server::{CheckedSet, ConfigError, SetError};
 pub use special::{
     BufferLimit, BufferLimits, NotifyFlags, PercentOrBytes, PrimaryAddr, SavePoint, ShutdownFlags,
 };
-pub use table::ServerConfig;
+pub use table::{SILENT_AFTER_MS, ServerConfig};

@@ -11,6 +11,7 @@ use thiserror::Error;
 
 use crate::choice::AppendFsync;
 use crate::codec::Source;
+use crate::defaults::DECISIVE;
 use crate::directive::Directive;
 use crate::file::{ConfigFile, Line, LineError, SourceLine, Statement};
 use crate::foreign::{self, Verdict};
@@ -167,6 +168,7 @@ impl Loaded {
     pub fn read(text: &[u8], includes: &mut IncludeReader<'_>) -> Result<Loaded, LoadError> {
         let mut loaded = Loaded::default();
         loaded.read_text(text, includes, 0)?;
+        loaded.config.complete();
         let ineffective = loaded.config.without_effect();
         loaded.warnings.extend(ineffective.into_iter().map(without_effect));
         let config = &loaded.config;
@@ -331,7 +333,8 @@ fn is_user(line: &Statement) -> bool {
     other_directive(&line.name) == Some(OtherDirective::User) && !line.args.is_empty()
 }
 
-/// Updates the file `old` with the values and users of `config`, for `CONFIG REWRITE`.
+/// Updates the file `old` with the values and users of `config`, for `CONFIG REWRITE`. A choice stays a choice, and a default
+/// gets a line only if the new file would not have its value otherwise.
 ///
 /// # Errors
 /// If a line of `old` is invalid.
@@ -381,11 +384,13 @@ pub fn override_includes(
 fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Result<Vec<u8>, LineError> {
     let file = ConfigFile::parse(old)?;
     let mut rewriter = rewrite::Rewriter::new(&file, rewrite::SIGNATURE, key);
-    let default = ServerConfig::default();
+    let in_file = file.statements().filter_map(|line| Directive::find(&line.name)).map(|one| one.name);
+    let default = config.defaults_after(in_file.chain(config.lists.chosen.iter().copied()));
     for directive in Directive::all() {
         rewriter.mark(directive.name);
         let default_lines = (directive.lines)(&default);
-        let changed = config.value(directive) != default.value(directive);
+        let changed = config.value(directive) != default.value(directive)
+            || DECISIVE.contains(&directive.name) && config.is_chosen(directive.name);
         for line in (directive.lines)(config) {
             let append = match directive.name {
                 // Save lines replace the default save points, so either all are written or none.

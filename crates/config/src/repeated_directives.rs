@@ -1,6 +1,8 @@
 //! Directives that [`ServerConfig`](crate::ServerConfig) has no field for: those that can be repeated, and names
 //! that no longer have a meaning.
 
+use std::collections::BTreeSet;
+
 use crate::file::{SourceLine, Statement};
 use tanist_text::words::quote;
 
@@ -82,6 +84,8 @@ pub struct RepeatedDirectives {
     pub renames: Vec<Rename>,
     /// Arguments of `loadmodule <path> <arg> ...` lines.
     pub modules: Vec<Vec<String>>,
+    /// The main names of the directives that a line, an option or a command has set.
+    pub chosen: BTreeSet<&'static str>,
     /// The directives that the command line has set.
     pub options: Vec<&'static str>,
     /// The absolute path of the `dir` among them, with its symbolic links.

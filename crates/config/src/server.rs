@@ -68,7 +68,9 @@ impl ServerConfig {
     }
 
     pub(crate) fn assign(&mut self, d: &Directive, args: &[&str], source: Source) -> Result<(), ConfigError> {
-        (d.set)(self, args, source).map_err(ConfigError::Refused)
+        (d.set)(self, args, source).map_err(ConfigError::Refused)?;
+        self.lists.chosen.insert(d.name);
+        Ok(())
     }
 
     /// The value as shown by `CONFIG GET`; `None` if the name is unknown.
@@ -118,7 +120,10 @@ impl ServerConfig {
             let words: Vec<&str> = if directive.multi { value.split(' ').collect() } else { vec![value] };
             let failed = |r: String| SetError::failed(&name.to_ascii_lowercase(), &r);
             (directive.set)(&mut config, &words, Source::Runtime).map_err(failed)?;
+            config.lists.chosen.insert(directive.name);
         }
+        // The files stay as they are: a command that adds a save point must not end the syncs.
+        config.complete_heartbeats();
         Ok(CheckedSet { config, directives })
     }
 

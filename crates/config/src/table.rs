@@ -6,10 +6,10 @@
 //! that both can read a rewritten file. Sizes are in bytes.
 
 use crate::choice::{
-    AclPubsubDefault, AppendFsync, ClusterConfigSave, CompatibleInfo, Compression, DisklessLoad,
-    EndpointType, LogFormat, LogLevel, LogTimestamp, MaxmemoryPolicy, ModuleCommands, OomScoreAdj,
-    PropagationError, ProtectedAction, QuorumCommit, RdbVersionCheck, RedisVersion, ReplicaReads,
-    ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
+    AclPubsubDefault, AppendFsync, ClusterConfigSave, Compression, DisklessLoad, EndpointType, LogFormat,
+    LogLevel, LogTimestamp, MaxmemoryPolicy, ModuleCommands, OomScoreAdj, PropagationError, ProtectedAction,
+    QuorumCommit, RdbVersionCheck, RedisVersion, ReplicaReads, ReportedVersion, Supervised, SyslogFacility,
+    TlsAuthClients, TlsAuthUser,
 };
 use crate::codec::{Bool, Codec, ErrorRate, Int, Memory, MemoryOrNone, Octal, Synonyms, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
@@ -19,6 +19,9 @@ use crate::special::{
     append_dir, append_file, check_dir, check_file_name, check_host_name, check_node_name, ipv4, ipv6,
     nodes_file, title_template,
 };
+
+/// The silence in milliseconds after which a host counts as lost, unless the user has chosen a timeout.
+pub const SILENT_AFTER_MS: u32 = 300;
 
 const I32_MIN: i64 = i32::MIN as i64;
 const I32_MAX: i64 = i32::MAX as i64;
@@ -246,10 +249,10 @@ directives! {
     "appenddirname" [] appenddirname: String = "appendonlydir".to_owned(), Text::with_default(append_dir), Startup, Active;
     /// Beginning of its file names.
     "appendfilename" [] appendfilename: String = "appendonly.aof".to_owned(), Text::with_default(append_file), Startup, Active;
-    /// When it is synced to disk.
-    "appendfsync" [] appendfsync: AppendFsync = AppendFsync::EverySec, Word::<AppendFsync>::new(), Runtime, Active;
-    /// Whether every write is saved in the append-only file.
-    "appendonly" [] appendonly: bool = false, Bool, Runtime, Active;
+    /// When it is synced to disk. The default is `everysec` if `save` or `appendonly` is set.
+    "appendfsync" [] appendfsync: AppendFsync = AppendFsync::Always, Word::<AppendFsync>::new(), Runtime, Active;
+    /// Whether every write is saved in the append-only file. The default is `no` if `save` is set.
+    "appendonly" [] appendonly: bool = true, Bool, Runtime, Active;
     /// It is not rewritten automatically below this size.
     "auto-aof-rewrite-min-size" [] auto_aof_rewrite_min_size: u64 = 67108864, Memory::new(0, i64::MAX), Runtime, Active;
     /// Growth after which it is rewritten automatically; zero for never.
@@ -282,12 +285,12 @@ directives! {
     "repl-disable-tcp-nodelay" [] repl_disable_tcp_nodelay: bool = false, Bool, Runtime, NoEffect;
     /// How a replica loads a snapshot received over the network.
     "repl-diskless-load" [] repl_diskless_load: DisklessLoad = DisklessLoad::Disabled, Word::<DisklessLoad>::new(), Runtime, Active;
-    /// The oldest version among the replicas that run Redis, which do not announce it; 8.0 includes all earlier ones.
+    /// The oldest version among the replicas that run Redis and do not reply when asked for it; 8.0 includes all earlier ones.
     "repl-redis-version" [] repl_redis_version: RedisVersion = RedisVersion::V8_0, Word::<RedisVersion>::new(), Runtime, Active;
     /// The version in `INFO`, `HELLO` and scripts, by which client libraries enable features.
     "reported-redis-version" [] reported_redis_version: ReportedVersion = ReportedVersion::V7_4, Word::<ReportedVersion>::new(), Startup, Active;
     /// Whether `INFO` omits the additions that tools for Redis would misread.
-    "compatible-info" [] compatible_info: CompatibleInfo = CompatibleInfo::Auto, Word::<CompatibleInfo>::new(), Runtime, Active;
+    "compatible-info" [] compatible_info: bool = true, Synonyms(Bool, |word| (word == "auto").then_some("yes")), Runtime, Active;
     /// Whether full resyncs are sent without a file.
     "repl-diskless-sync" [] repl_diskless_sync: bool = true, Bool, Runtime, NoEffect;
     /// Seconds to wait for more replicas before a full resync starts.
@@ -319,15 +322,15 @@ directives! {
     "replica-serve-stale-data" ["slave-serve-stale-data"] replica_serve_stale_data: bool = true, Bool, Runtime, Active;
     /// What the reads on a replica return: its data as it is, only what is committed, or also all that the primary has
     /// acknowledged before.
-    "replica-reads" [] replica_reads: ReplicaReads = ReplicaReads::Local, Word::<ReplicaReads>::new(), Runtime, Active;
+    "replica-reads" [] replica_reads: ReplicaReads = ReplicaReads::Auto, Word::<ReplicaReads>::new(), Runtime, Active;
     /// Milliseconds for which such reads wait for the primary before they fail.
     "replica-read-timeout" [] replica_read_timeout: u32 = 2000, Int::new(1, I32_MAX), Runtime, Active;
     /// Seconds that a restarted primary waits for its sentinels and replicas before it accepts writes alone;
-    /// 0 for no time limit.
+    /// 0 for no time limit. Unless it is set, a primary whose files may lack writes waits for its replicas without one.
     "primary-resume-timeout" [] primary_resume_timeout: u32 = 3, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the group acknowledges a write only when a majority of its nodes has it. With `auto`, it does so whenever it
     /// can fail over with that. Applies to a primary; its group keeps it after a failover.
-    "quorum-commit" [] quorum_commit: QuorumCommit = QuorumCommit::No, Word::<QuorumCommit>::new(), Runtime, Active;
+    "quorum-commit" [] quorum_commit: QuorumCommit = QuorumCommit::Auto, Word::<QuorumCommit>::new(), Runtime, Active;
     /// Whether the node refuses writes until quorum commit has a second member. The node then turns this off.
     "quorum-commit-forming" [] quorum_commit_forming: bool = false, Bool, Runtime, Active;
     /// Milliseconds for which the members of a group with quorum commit let their primary reply to reads without asking
@@ -335,18 +338,16 @@ directives! {
     "quorum-commit-lease" [] quorum_commit_lease: u32 = 0, Int::new(0, 1000), Runtime, Active;
     /// Milliseconds for which a primary without its majority lets commands wait, before it closes the connections of its clients;
     /// 0 for an error at once.
-    "quorum-commit-wait" [] quorum_commit_wait: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
+    "quorum-commit-wait" [] quorum_commit_wait: u32 = 2000, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the primary of a group with quorum commit and two data nodes makes its sentinels witnesses, so that the group
     /// continues without one of the nodes.
     "quorum-commit-witnesses" [] quorum_commit_witnesses: bool = true, Bool, Runtime, Active;
     /// Whether writers are slowed down before a replica reaches its output buffer limit.
     "repl-throttling-enabled" [] repl_throttling_enabled: bool = true, Bool, Runtime, Active;
-    /// Whether changes of users are replicated and stored with the data. Applies to a primary; its group keeps it after a
-    /// failover.
-    "replicate-users" [] replicate_users: bool = false, Bool, Runtime, Active;
-    /// Whether `CONFIG SET` on the primary also changes [`crate::REPLICATED`] on the replicas. Applies to a primary; its
-    /// group keeps it after a failover.
-    "replicate-settings" [] replicate_settings: bool = false, Bool, Runtime, Active;
+    /// Whether changes of users are replicated and stored with the data.
+    "replicate-users" [] replicate_users: bool = true, Bool, Runtime, Active;
+    /// Whether `CONFIG SET` on the primary also changes [`crate::REPLICATED`] on the replicas.
+    "replicate-settings" [] replicate_settings: bool = true, Bool, Runtime, Active;
     /// Whether a node with persistence keeps the writes that its new primary lacks in a file, before a full resync removes them.
     "set-aside" [] set_aside: bool = true, Bool, Runtime, Active;
     /// Days after which such a file is deleted; 0 for no limit.
@@ -410,8 +411,9 @@ directives! {
     "cluster-replica-validity-factor" ["cluster-slave-validity-factor"] cluster_replica_validity_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the cluster is down while a slot has no working owner.
     "cluster-require-full-coverage" [] cluster_require_full_coverage: bool = true, Bool, Runtime, Active;
-    /// Milliseconds without heartbeats after which the primary of a shard is replaced; 0 leaves that to `cluster-node-timeout`.
-    "cluster-silent-after" [] cluster_silent_after: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
+    /// Milliseconds without heartbeats after which the primary of a shard is replaced; 0 leaves that to `cluster-node-timeout`,
+    /// and is the default if that is set.
+    "cluster-silent-after" [] cluster_silent_after: u32 = SILENT_AFTER_MS, Int::new(0, I32_MAX), Runtime, Active;
     /// Number of ended moves of slots that `CLUSTER GETSLOTMIGRATIONS` lists.
     "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, Active;
     /// Whether `CLUSTER SLOT-STATS` counts the processor time and the traffic of each slot.

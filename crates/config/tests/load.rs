@@ -246,7 +246,7 @@ proptest! {
         if let Ok(loaded) = load(&text) {
             let file = rewritten(&loaded.config, text.as_bytes()).expect("readable");
             let again = Loaded::read(&file, &mut |_| Ok(Vec::new())).expect("readable");
-            prop_assert_eq!(again.config, loaded.config, "{}", text);
+            prop_assert_eq!(values(&again.config), values(&loaded.config), "{}", text);
         }
     }
 
@@ -268,7 +268,7 @@ fn rewrite_with_defaults_has_every_directive() {
     config.set("port", &["7"]).expect("fine");
     let text = tanist_config::rewritten_whole(&config, b"# mine\nport 6\n").expect("fine");
     let loaded = Loaded::read(&text, &mut |_| Ok(Vec::new())).expect("can be read again");
-    assert_eq!(loaded.config, config);
+    assert_eq!(values(&loaded.config), values(&config));
     assert!(
         Directive::all()
             .iter()
@@ -298,7 +298,7 @@ fn rewrite_overrides_included_files_once() {
     for _ in 0..3 {
         let mut text = tanist_config::rewritten(&config, texts.last().unwrap()).unwrap();
         tanist_config::override_includes(&config, &mut text, &mut reader).unwrap();
-        assert_eq!(tanist_config::Loaded::read(&text, &mut reader).unwrap().config, config);
+        assert_eq!(values(&Loaded::read(&text, &mut reader).unwrap().config), values(&config));
         texts.push(text);
     }
     assert_eq!(texts[2], texts[3], "the file does not grow");
@@ -314,4 +314,62 @@ fn options_of_the_bloom_module_become_directives() {
         load("loadmodule /lib/redisbloom.so ERROR_RATE 0.001 INITIAL_SIZE 900").expect("fine").config;
     assert_eq!((config.bf_error_rate, config.bf_initial_size), (0.001, 900));
     assert!(error_of("loadmodule redisbloom.so ERROR_RATE 7").contains("line 1"));
+}
+
+/// Returns a configuration without the record of which directives were chosen.
+fn values(config: &ServerConfig) -> ServerConfig {
+    let mut values = config.clone();
+    values.lists.chosen.clear();
+    values
+}
+
+#[test]
+fn written_line_means_what_it_means_in_redis_and_a_missing_one_is_safe() {
+    for (text, expected) in [
+        ("", "yes always"),
+        ("appendfsync no", "yes no"),
+        ("save \"\"", "no everysec"),
+        ("save 3600 1 300 100 60 10000", "no everysec"),
+        ("appendonly yes", "yes everysec"),
+        ("appendonly no", "no everysec"),
+        ("appendfsync always\nappendonly yes", "yes always"),
+    ] {
+        let config = load(text).unwrap().config;
+        assert_eq!(
+            ["appendonly", "appendfsync"].map(|name| config.get(name).unwrap()).join(" "),
+            expected,
+            "{text}"
+        );
+    }
+    let silence = |text| load(text).unwrap().config.cluster_silent_after;
+    let timeouts = ["", "cluster-node-timeout 15000", "cluster-node-timeout 15000\ncluster-silent-after 300"];
+    assert_eq!(timeouts.map(silence), [300, 0, 300]);
+}
+
+#[test]
+fn rewrite_turns_no_default_into_a_choice_and_no_choice_into_a_default() {
+    for text in [
+        "",
+        "appendonly yes\n",
+        "quorum-commit auto\n",
+        "replica-serve-stale-data yes\n",
+        "dbfilename a.rdb\n",
+    ] {
+        let config = load(text).unwrap().config;
+        // The line may also have been an option.
+        for old in [text, ""] {
+            let file = rewritten(&config, old.as_bytes()).unwrap();
+            assert!(Loaded::read(&file, &mut |_| Ok(Vec::new())).unwrap().config == config, "{text}");
+        }
+    }
+}
+
+#[test]
+fn save_point_that_a_command_adds_does_not_end_the_syncs() {
+    let config = ServerConfig::default().check_set(&[("save", "60 1")], true).unwrap().config;
+    let file = rewritten(&config, b"").unwrap();
+    assert!(
+        config.syncs_each_write()
+            && Loaded::read(&file, &mut |_| Ok(Vec::new())).unwrap().config.syncs_each_write()
+    );
 }

@@ -3,8 +3,10 @@
 use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 
 /// Directives with a default of our own, and the reason.
-const OWN_DEFAULT: [(&str, &str); 3] = [
+const OWN_DEFAULT: [(&str, &str); 5] = [
     ("activedefrag", "a process that runs for months needs it"),
+    ("appendfsync", "no acknowledged write is lost"),
+    ("appendonly", "no acknowledged write is lost"),
     ("rdb-version-check", "a snapshot with only known types can be read"),
     ("syslog-ident", "the program's own name"),
 ];
@@ -166,6 +168,9 @@ fn every_directive_is_set_printed_and_rewritten() {
         let mut config = ServerConfig::default();
         let args = other_value(directive, &config);
         config.set(directive.name, &args).expect("accepted");
+        if directive.name == "cluster-node-timeout" {
+            config.complete();
+        }
         let text = config.value(directive);
 
         // Through `CONFIG GET` and `CONFIG SET`, by every name.
@@ -182,7 +187,12 @@ fn every_directive_is_set_printed_and_rewritten() {
         for old in [String::new(), format!("# kept\n{name} {}\n", quoted(&args))] {
             let file = rewritten(&config, old.as_bytes()).expect("readable");
             let again = Loaded::read(&file, &mut |_| Ok(Vec::new())).expect("readable");
-            assert!(again.config == config, "{}:\n{}", directive.name, String::from_utf8_lossy(&file));
+            assert!(
+                values(&again.config) == values(&config),
+                "{}:\n{}",
+                directive.name,
+                String::from_utf8_lossy(&file)
+            );
             assert_eq!(rewritten(&config, &file).expect("readable"), file);
             assert_eq!(file.starts_with(b"# kept\n"), !old.is_empty());
         }
@@ -200,7 +210,7 @@ fn rewrite_replaces_a_line_reset_to_the_default() {
         let old = format!("{} {}\n", directive.name, quoted(&other_value(directive, &default)));
         let file = rewritten(&default, old.as_bytes()).expect("readable");
         let again = Loaded::read(&file, &mut |_| Ok(Vec::new())).expect("readable");
-        assert!(again.config == default, "{}", String::from_utf8_lossy(&file));
+        assert!(values(&again.config) == default, "{}", String::from_utf8_lossy(&file));
     }
 }
 
@@ -319,4 +329,11 @@ fn process_title_needs_known_variables_and_text() {
         let why = "template format is invalid or contains unknown variables";
         assert_eq!(set("proc-title-template", bad), why, "{bad}");
     }
+}
+
+/// Returns a configuration without the record of which directives were chosen.
+fn values(config: &ServerConfig) -> ServerConfig {
+    let mut values = config.clone();
+    values.lists.chosen.clear();
+    values
 }

@@ -9,7 +9,7 @@
 //! - `host`, `location`, `input`, `output`: the interface. `table`: finds commands by name.
 //! - `stats`: statistics. `clients`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
-//! - `group_settings`: the directives that the log carries.
+//! - `group_settings`: the directives and users that the log carries.
 //! - `cluster`: the map of a cluster. `snapshot`: saving and loading. `log`: the replication log and the append-only file.
 //! - `transfer`: the keys of slots that move to another shard. `set_aside`: the writes that a full resync removes.
 //! - `proxied`: the replies and messages with which the clients of proxies continue after a failover.
@@ -35,6 +35,7 @@ mod epilogue;
 mod exit;
 mod group;
 mod group_settings;
+mod guarantee;
 mod host;
 mod input;
 mod invariants;
@@ -68,6 +69,7 @@ pub use cluster::VOTES_SUFFIX;
 pub use commands::all::check_renames;
 pub use dispatch::{Preparation, Preparer, SentinelUse, StepEnd, TurnCost, find_command};
 pub use error::Error;
+pub use guarantee::guarantee;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
 pub use input::{
     BatchResult, BusEvent, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, SetAsideError,

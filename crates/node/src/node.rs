@@ -17,7 +17,7 @@ use crate::memory::expiry::is_paused_for_expiry;
 use crate::migration::Migrations;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::proxied::Proxied;
-use crate::replication::{Repl, is_notice, is_question};
+use crate::replication::{Repl, is_notice, is_question, is_version_request};
 use crate::scripting::Scripting;
 use crate::set_aside::SetAside;
 use crate::shutdown::Shutdowns;
@@ -60,8 +60,6 @@ pub struct Node {
     pub(crate) identity: Identity,
     pub(crate) started: Now,
     pub(crate) host: HostInfo,
-    /// The path or name under which the process was started.
-    pub(crate) program: Box<str>,
     pub(crate) rng: Rng,
     pub(crate) table: Arc<CommandTable>,
     /// By index in the command table; `None` for a container.
@@ -126,11 +124,10 @@ impl Node {
         };
         let mut node = Node {
             config_changes: ConfigChanges::default(),
-            group_settings: GroupSettings::new(&config),
+            group_settings: GroupSettings::default(),
             identity,
             started: now,
             host: HostInfo::default(),
-            program: Box::default(),
             rng,
             data: Keyspace::ordered(seeds.hash, u16::try_from(databases).unwrap_or(u16::MAX), order),
             clients: Clients::new(&config),
@@ -169,6 +166,7 @@ impl Node {
         node.refresh_stamp(now);
         node.commit.leases.configure(&node.config);
         node.clients.memory.configure(&node.config);
+        node.note_files_read();
         node
     }
 
@@ -251,6 +249,14 @@ impl Node {
             Input::ExchangeRefused { number } if is_question(number) => {
                 self.repl.question_refused(number, now)
             }
+            Input::Exchanged { number, bytes } if is_version_request(number) => {
+                self.version_replied(number, Some(&bytes), now, outs);
+            }
+            Input::ExchangeEnded { number, .. } | Input::ExchangeRefused { number }
+                if is_version_request(number) =>
+            {
+                self.version_replied(number, None, now, outs);
+            }
             Input::ExchangeRefused { number } => self.exchange_ended(number, false, now, outs),
             Input::Exchanged { number, bytes } => self.exchanged(number, &bytes, now, outs),
             Input::ExchangeEnded { number, sent } => self.exchange_ended(number, sent, now, outs),
@@ -276,7 +282,7 @@ impl Node {
                 self.set_host_info(*facts, now);
             }
             Input::Reconfigured { result, .. } => self.reconfigured(result),
-            Input::UsersRead { session, result } => self.users_read(session, result, outs),
+            Input::UsersRead { session, result } => self.users_read(session, result, now, outs),
             Input::UsersWritten { session, result } => self.users_written(session, result, outs),
             Input::Rewritten { session, result } => self.rewritten(session, result, outs),
         }

@@ -59,6 +59,7 @@ impl Node {
             && !self.log.file.is_slow
             && (self.log.rewrites.is_switching()
                 || self.commit.room() == Room::Full
+                || self.repl.role.awaits_former_group()
                 || self.migration.running.is_some()
                 || self.saving.reloading.is_some());
         match session.waiting {

@@ -77,6 +77,7 @@ record! {
         operations_per_second: u64 = "instantaneous_ops_per_sec",
         shutdown_milliseconds: u64 = "shutdown_in_milliseconds",
         start_dir: String = "tanist_start_dir",
+        unchosen: String = "tanist_unchosen",
         tls_problem: String = "tanist_tls_problem",
         server_certificate_seconds: i64 = "tls_server_cert_expires_in_seconds",
         client_certificate_seconds: i64 = "tls_client_cert_expires_in_seconds",
@@ -91,7 +92,6 @@ record! {
         is_paused = "paused_reason" == "client_pause",
         is_declared_primary = "tanist_declared_primary" == "1",
         has_used_declaration = "tanist_declaration_used" == "1",
-        lacks_compatible_info = "tanist_compatible_info" == "0",
         has_own_changes = "tanist_own_changes" == "1",
         has_majority = "tanist_quorum_reached" == "1",
         lacks_majority = "tanist_quorum_reached" == "0",
@@ -266,6 +266,12 @@ fn start_options(fields: &Fields) -> Option<Vec<(String, bool)>> {
 }
 
 impl Info {
+    /// Returns whether the node has the default of `appendfsync` or `quorum-commit`, and not a choice of its user.
+    #[must_use]
+    pub fn leaves_unchosen(&self, directive: &str) -> bool {
+        self.unchosen.iter().flat_map(|names| names.split(' ')).any(|name| name == directive)
+    }
+
     /// Whether it has no role, and so refuses commands that read or change data.
     #[must_use]
     pub fn is_idle(&self) -> bool {

@@ -97,5 +97,37 @@ pub const MAX_GROUP_NAME: usize = 255;
 /// that user, so this grants nothing new; it serves libraries that send sentinels no credentials.
 pub const ANONYMOUS_USER: &str = "tanist-anonymous";
 
+/// The name of a connection that gives the user `default` the passwords in a node's files. Other nodes have their own files, so
+/// those changes are not replicated.
+pub const FILE_FOLLOWER: &str = "tanist-password-files";
+
+/// What clients send to a sentinel in order to find the primary and to follow its changes. `PUBLISH` and the votes can move the
+/// primary, so they are not among them.
+pub const DISCOVERY_COMMANDS: [&str; 23] = [
+    "ping",
+    "info",
+    "role",
+    "command",
+    "client|setname",
+    "client|setinfo",
+    "client|getname",
+    "client|id",
+    "subscribe",
+    "psubscribe",
+    "unsubscribe",
+    "punsubscribe",
+    "sentinel|get-master-addr-by-name",
+    "sentinel|get-primary-addr-by-name",
+    "sentinel|masters",
+    "sentinel|primaries",
+    "sentinel|master",
+    "sentinel|primary",
+    "sentinel|replicas",
+    "sentinel|slaves",
+    "sentinel|sentinels",
+    "sentinel|ckquorum",
+    "sentinel|myid",
+];
+
 /// The beginning of the reply with which a sentinel refuses `SENTINEL REMOVE` without `FORCE`.
 pub const NEEDED_WITNESS: &str = "ERR This sentinel is a witness while a data node is away";

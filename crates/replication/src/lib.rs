@@ -61,8 +61,8 @@ pub use pace::Need;
 pub use partners::Partners;
 pub use peers::{KnownSentinel, Peers};
 pub use persistent::{
-    Contacts, FileRecord, GroupSetting, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord,
-    RestoreRecord, Service, Setup, VoteRecord,
+    Contacts, FileRecord, GroupSetting, LogRecord, Overridden, PersistId, PersistentState, ProcessRecord,
+    RemovalRecord, RestoreRecord, Service, Setup, VoteRecord,
 };
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use reads::{ReadNotice, ReadNumber, ReadRequest, Reader, put_expired};

@@ -74,6 +74,11 @@ pub(crate) enum Pace {
 }
 
 impl Pace {
+    /// Returns whether the replica lags, and has made no progress for so long that writers do not wait for it.
+    pub(crate) fn has_stopped(self, now: Mono) -> bool {
+        matches!(self, Pace::Stalled(last) if now.since(last.at) >= last.patience)
+    }
+
     /// Records how far the replica is, and that it lacks `lag` bytes. Returns by how many bytes the log may grow; `None` for
     /// no limit.
     pub(crate) fn update(&mut self, progress: Progress, lag: u64, threshold: u64, now: Mono) -> Option<u64> {

@@ -30,20 +30,28 @@ pub struct PersistentState {
     pub files: FileRecord,
     pub contacts: Contacts,
     pub restore: RestoreRecord,
-    /// The directives that it has taken from the log, by name.
+    /// The directives and users that it has taken from the log, by name.
     pub settings: BTreeMap<String, GroupSetting>,
 }
 
-/// A directive of the group, as one node has applied it.
+/// A directive or a user of the group, as one node has applied it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupSetting {
     /// The number of times that a primary has set it, so that the same value can be set again.
     pub serial: u64,
     /// The value in the log.
     pub value: String,
-    /// The value in the node's configuration that it overrides. A start with another one shows that an operator has edited
-    /// the configuration, which then applies. `None` after the node has saved its settings there.
-    pub overrides: Option<String>,
+    /// A start that finds something else in the node's files takes that for an edit, which then applies.
+    pub overrides: Overridden,
+}
+
+/// What a node's files had for a [`GroupSetting`] when it was applied.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Overridden {
+    /// The value of its line, if it had one.
+    Line(Option<String>),
+    /// In format 5: the value of its line or else its default; `None` after `CONFIG REWRITE`.
+    Value(Option<String>),
 }
 
 /// Whom a node has served.

@@ -34,7 +34,7 @@ pub struct SnapshotNeeds {
     pub expiring_fields: bool,
     /// Streams with idempotent producers or released entries.
     pub stream_extras: bool,
-    /// The format of all replicas that announce no version, if the operator has stated it.
+    /// The format of the replicas whose version is unknown, if the operator has stated it.
     pub of_redis: Option<Dialect>,
 }
 
@@ -93,6 +93,8 @@ pub struct ReplicaInfo {
     pub compression: Option<Codec>,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
+    /// The version with which a replica of Redis has replied when it was asked.
+    pub redis_version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
     pub rdb_only: bool,
     /// The requested parts of the snapshot.
@@ -175,6 +177,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         h.preconditions.identity.map(|identity| replconf!["tanist-identity", identity]),
         h.preconditions.commit_point.map(|commit_point| replconf!["tanist-mark", commit_point]),
         h.preconditions.is_of_standby.then(|| replconf!["tanist-standby-terms", 1]),
+        h.preconditions.is_unwatched.then(|| replconf!["tanist-unwatched", 1]),
         (!h.removals.is_empty()).then(|| replconf!["tanist-removals", h.removals]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
@@ -216,6 +219,7 @@ impl ReplicaInfo {
                 b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
                 b"tanist-observer-name" => info.observer_name = Some(number(value)?),
                 b"tanist-standby-terms" => info.preconditions.is_of_standby = number::<u8>(value)? == 1,
+                b"tanist-unwatched" => info.preconditions.is_unwatched = number::<u8>(value)? == 1,
                 b"tanist-group-of" => info.preconditions.group_of = node_ids(value)?,
                 b"tanist-removals" => info.removals = Removals::parse(text(value)?),
                 b"tanist-keeps" => info.preconditions.kept_epoch = Some(Epoch(number(value)?)),
@@ -306,6 +310,13 @@ impl ReplicaInfo {
         // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
         if needs.stream_extras && (self.tanist || is_backup) {
             Dialect::Redis
+        } else if let Some(version) = self.redis_version {
+            match version {
+                _ if version >= [8, 8, 0] => Dialect::LatestRedis,
+                _ if version >= [8, 6, 0] => Dialect::RedisWithoutReleases,
+                _ if version >= [8, 0, 0] && needs.expiring_fields => Dialect::EarlyRedis,
+                _ => Dialect::Common,
+            }
         } else if let Some(stated) = needs.of_redis.filter(|_| self.is_redis()) {
             stated
         } else if needs.expiring_fields && reads_valkey {

@@ -375,10 +375,12 @@ impl Replicas {
         self.links.iter_mut().for_each(|(id, link)| link.need = need_of(*id));
     }
 
-    /// Returns the dispensable replicas that receive the log, and lack more than `max_lag` bytes before `position`.
+    /// Returns the replicas that writers do not wait for, and that lack more than `max_lag` bytes of the log before `position`.
     #[must_use]
-    pub fn left_behind(&self, position: LogPos, max_lag: u64) -> Vec<LinkId> {
-        let lags = |link: &ReplicaLink| !link.need.sets_pace() && link.waiting(position) > max_lag;
+    pub fn left_behind(&self, position: LogPos, max_lag: u64, now: Mono) -> Vec<LinkId> {
+        let lags = |link: &ReplicaLink| {
+            (!link.need.sets_pace() || link.pace.has_stopped(now)) && link.waiting(position) > max_lag
+        };
         self.online().filter(|(_, link)| lags(link)).map(|(id, _)| id).collect()
     }
 

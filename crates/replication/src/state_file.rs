@@ -13,7 +13,7 @@ use crate::election::{
 use crate::lineage::LogEnd;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
-use crate::persistent::{GroupSetting, RemovalRecord, Setup, VoteRecord};
+use crate::persistent::{GroupSetting, Overridden, RemovalRecord, Setup, VoteRecord};
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
@@ -180,8 +180,12 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         RemovalRecord::Own => writeln!(text, "removed yes"),
     };
     for (name, GroupSetting { serial, value, overrides }) in &state.settings {
+        let (word, overrides) = match overrides {
+            Overridden::Line(line) => ("change", line),
+            Overridden::Value(value) => ("setting", value),
+        };
         let (value, overrides) = (encode_text(Some(value)), encode_text(overrides.as_deref()));
-        let _ = writeln!(text, "setting {} {serial} {value} {overrides}", escape(name));
+        let _ = writeln!(text, "{word} {} {serial} {value} {overrides}", escape(name));
     }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
@@ -327,8 +331,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.contacts.removals =
                     RemovalRecord::Others(parse(("removals", group))?, Removals::parse(list));
             }
-            Some(("setting", value)) => {
-                durable.settings.extend([parse_with(("setting", value), parse_setting)?])
+            Some((word @ ("change" | "setting"), value)) => {
+                let kind = if word == "change" { Overridden::Line } else { Overridden::Value };
+                durable.settings.extend([parse_with(("setting", value), |line| parse_setting(line, kind))?])
             }
             Some(("removed", "yes")) => durable.contacts.removals = RemovalRecord::Own,
             Some(("flushed-end", value)) => {
@@ -395,11 +400,11 @@ fn encode_text(text: Option<&str>) -> String {
     text.map_or("-".into(), |text| format!("={}", escape(text)))
 }
 
-fn parse_setting(line: &str) -> Option<(String, GroupSetting)> {
+fn parse_setting(line: &str, kind: fn(Option<String>) -> Overridden) -> Option<(String, GroupSetting)> {
     let mut words = line.split(' ');
     let (name, serial) = (unescape(words.next()?)?, words.next()?.parse().ok()?);
     let (value, overrides) = (parse_text(words.next()?)??, parse_text(words.next()?)?);
-    Some((name, GroupSetting { serial, value, overrides }))
+    Some((name, GroupSetting { serial, value, overrides: kind(overrides) }))
 }
 
 fn parse_text(value: &str) -> Option<Option<String>> {
@@ -533,8 +538,11 @@ mod tests {
         durable.files.file_end = Some(LogPos(600));
         durable.process.ports = vec![6380, 6379];
         for (name, value, overrides) in [("a", "", Some("x y")), ("b", "-", None), ("c", "1", Some(""))] {
-            let setting =
-                GroupSetting { serial: 7, value: value.into(), overrides: overrides.map(Into::into) };
+            let setting = GroupSetting {
+                serial: 7,
+                value: value.into(),
+                overrides: Overridden::Line(overrides.map(Into::into)),
+            };
             durable.settings.insert(name.into(), setting);
         }
         durable.process.declaration = Declaration::Used;

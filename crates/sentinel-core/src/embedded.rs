@@ -205,7 +205,7 @@ impl Sentinel {
         own.is_witness = shard.is_witness;
         let gone = self.with_group(GROUP, |s, g| {
             s.assign_peers(g, &shard.peers);
-            (g.settings.down_after, g.settings.silent_after) = (shard.down_after, shard.silent_after);
+            (g.settings.down_after, g.settings.chosen_silence) = (shard.down_after, Some(shard.silent_after));
             g.settings.renames.clone_from(&shard.renames);
             s.assign_nodes(g, &mut own, &shard.nodes)
         });

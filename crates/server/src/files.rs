@@ -8,7 +8,7 @@ use crate::disk::DiskRequest;
 use crate::shared_node::SharedNode;
 use crate::state_links::StateLinks;
 use std::cell::Cell;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -18,7 +18,7 @@ use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
-use tanist_runtime::durable::{Os, run_blocking};
+use tanist_runtime::durable::{FileSystem, Os, run_blocking};
 use tanist_runtime::in_use::{InUse, is_open_for_writing};
 use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
 use tanist_text::lossless;
@@ -60,6 +60,27 @@ fn require_no_writer(config: &ServerConfig, location: &Location) -> std::io::Res
     }
 }
 
+/// Names the files of a server after its port if another one has the usual names in the same directory, or has had them at its
+/// first start. With Redis, people start several servers in one directory without any option for their files. Returns a lock
+/// that keeps the usual names from a server that starts at the same time.
+pub(crate) fn choose_names(config: &mut ServerConfig) -> Option<<Os as FileSystem>::Lock> {
+    if !config.has_default_file() || ["dbfilename", "appenddirname"].iter().any(|name| config.is_chosen(name))
+    {
+        return None;
+    }
+    let mut own = ServerConfig { dbfilename: format!("dump-{}.rdb", config.main_port()), ..config.clone() };
+    own.complete();
+    if !Location::of(&own).dir.exists() {
+        match Os.lock(&Location::of(config).lock_path()) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            lock => return lock.ok(),
+        }
+    }
+    tracing::info!("This directory is shared, so the files are {} and {}", own.dbfilename, own.appenddirname);
+    *config = own;
+    None
+}
+
 impl Files {
     pub(crate) fn new(state_file: &Path) -> (Files, Receiver<State>) {
         let (states, receiver) = channel();
@@ -82,7 +103,12 @@ impl Files {
         }
         let location = Location::of(config);
         let claimed = self.log.claim(&Os, &location).and_then(|()| require_no_writer(config, &location));
-        claimed.map_err(|why| format!("Can't use the append-only file in {}: {why}", location.dir.display()))
+        claimed.map_err(|why| {
+            let is_denied = matches!(why.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem);
+            let remedy = ". Set 'dir' to a directory that this user can write, or make a cache without files with 'save \"\"'";
+            let remedy = if is_denied && config.has_default_file() { remedy } else { "" };
+            format!("Can't use the append-only file in {}: {why}{remedy}", location.dir.display())
+        })
     }
 
     /// Keeps `tanist restore` from replacing the snapshot file. A standalone node may hold no other lock.

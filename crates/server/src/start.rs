@@ -43,8 +43,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
 
 /// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
 pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
-    let mut args = args.into_iter().map(|a| lossless::text(a.as_bytes()));
-    let (program, args) = (args.next().unwrap_or_default(), Vec::from_iter(args));
+    let args = Vec::from_iter(args.iter().skip(1).map(|a| lossless::text(a.as_bytes())));
     match args.first().map(String::as_str) {
         Some("-v" | "--version") => {
             let (version, commit) = (env!("CARGO_PKG_VERSION"), tanist_version::COMMIT);
@@ -55,7 +54,7 @@ pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
             println!("{USAGE}");
             ExitCode::SUCCESS
         }
-        _ => match start(&program, &args, on_start) {
+        _ => match start(&args, on_start) {
             Ok(status) => ExitCode::from(u8::try_from(status).unwrap_or(1)),
             Err(text) => {
                 // The reader of standard error may be gone.
@@ -74,7 +73,7 @@ const USAGE: &str = "Usage: tanist-server [/path/to/tanist.conf] [options] [-]
 Options are the directives of the configuration file: --port 7777 --replicaof 127.0.0.1 8888";
 
 /// Runs a server. The error is for standard error, since there is no log yet.
-fn start(program: &str, args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
+fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
     let line = CommandLine::parse(args);
     let options = Options::read(&line)?;
     let config = &options.loaded.config;
@@ -100,7 +99,7 @@ fn start(program: &str, args: &[String], on_start: impl FnOnce()) -> Result<i32,
         title::start(config, options.file.as_deref(), "");
     }
     on_start();
-    Ok(serve(program, options, log, &supervisor, &startup).unwrap_or_else(|text| {
+    Ok(serve(options, log, &supervisor, &startup).unwrap_or_else(|text| {
         for line in text.lines() {
             tracing::warn!("{line}");
         }
@@ -127,6 +126,9 @@ fn log_startup(options: &Options) {
              tanist-server /path/to/tanist.conf"
         ),
     }
+    for sentence in tanist_node::guarantee(config) {
+        tracing::info!("{sentence}");
+    }
     for warning in &options.loaded.warnings {
         tracing::warn!("{warning}");
     }
@@ -140,7 +142,6 @@ const LAUNCHER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the server from opening its sockets to its shutdown. Returns the exit status.
 fn serve(
-    program: &str,
     options: Options,
     log: log::Handle,
     supervisor: &Supervisor,
@@ -168,6 +169,7 @@ fn serve(
     let listeners = open_listeners(&config)?;
     // Redis' test suite connects when it finds this.
     tracing::info!("PID: {}", std::process::id());
+    let reservation = files::choose_names(&mut config);
     let pid_file = write_pid_file(&config, startup);
     let threads = usize::from(config.io_threads);
     let unixsocket = config.unixsocket.clone();
@@ -204,6 +206,7 @@ fn serve(
             .map_err(|error| format!("Cannot find or rename the state file: {}", listen::describe(&error)))?;
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new(state_file.path());
+    drop(reservation);
     files.claim(node.config())?;
     files.mark_snapshot(node.config());
     let is_restore =
@@ -249,7 +252,6 @@ fn serve(
     shared.with_node(|node, _, _| {
         shared.settings().follow(node.config());
         shared.settings().tls.set(tls);
-        node.set_program(program);
         node.begin_start();
     });
     shared.with_node(bus::open)?;

@@ -27,8 +27,8 @@ use tanist_types::Rng;
 
 /// Maximum size in bytes of a `cluster-config-file` that is searched for the former ports.
 const MAX_MAP_BYTES: u64 = 64 << 20;
-/// Maximum size of a state file in bytes.
-const MAX_FILE_BYTES: u64 = 1 << 20;
+/// Maximum size of a state file in bytes. It has the users that commands have changed.
+const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// The state file and its lock.
 pub struct StateFile<F: FileSystem> {
@@ -525,7 +525,7 @@ mod tests {
     }
 
     fn at_port(port: u16) -> ServerConfig {
-        ServerConfig { port, ..ServerConfig::default() }
+        ServerConfig { port, ..ServerConfig::of_redis() }
     }
 
     #[test]

@@ -26,7 +26,8 @@ impl Directories for Local {
 /// Returns the members in a directory, with the logins that it stores.
 pub(crate) fn target(layout: &Layout) -> Target {
     let kinds = [Kind::Node, Kind::Sentinel];
-    let [node_account, sentinel_account] = kinds.map(|kind| Account::with_password(layout.password(kind)));
+    let [node_account, sentinel_account] =
+        kinds.map(|kind| Account::with_password(layout.login_password(kind)));
     let protected = kinds.into_iter().filter(|kind| layout.password(*kind).is_some());
     Target {
         dir: Some(layout.dir.clone()),

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
+use tanist_admin::environment::QuorumOption;
 use tanist_admin::observe::{Depth, explained};
 use tanist_admin::output::{confirm, paragraph_width, print_report, print_result};
 use tanist_admin::repair;
@@ -31,9 +32,10 @@ pub(crate) struct Doctor {
     /// Apply the safe fixes, and save them in the files of the members
     #[arg(long, conflicts_with = "json")]
     fix: bool,
-    /// With --fix: also turn on quorum commit, so that a failover loses no acknowledged write
-    #[arg(long, requires = "fix")]
-    quorum_commit: bool,
+    /// With --fix: also set 'quorum-commit yes', so that a failover loses no acknowledged write
+    #[arg(long, requires = "fix", value_name = "yes|no", num_args = 0..=1, require_equals = true, default_missing_value = "yes",
+        value_parser = QuorumOption::parse)]
+    quorum_commit: Option<bool>,
     /// With --fix: do not ask
     #[arg(long, short, requires = "fix")]
     yes: bool,
@@ -112,7 +114,8 @@ impl Doctor {
     fn repair(&self, target: &Target) -> Result<bool> {
         let plan = || {
             let deployment = observe(target)?;
-            let planned = rules::repair::plan(&deployment, &self.requirements.0, self.quorum_commit);
+            let planned =
+                rules::repair::plan(&deployment, &self.requirements.0, self.quorum_commit == Some(true));
             anyhow::Ok((planned.map_err(|why| anyhow!(why).context("nothing was changed"))?, deployment.name))
         };
         let (planned, group) = plan()?;

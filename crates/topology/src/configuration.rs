@@ -9,7 +9,6 @@ use std::net::{IpAddr, Ipv4Addr};
 use tanist_config::Directive;
 use tanist_text::words::{quote_if_needed, split};
 
-use crate::recommended::Setting;
 use crate::{Directives, Endpoint, Kind};
 
 /// Directive that makes paths relative to the configuration file, so that a member can be started from any directory.
@@ -59,12 +58,6 @@ impl Configuration {
     /// Adds a directive with one value, which is quoted if necessary.
     pub fn set(&mut self, name: &str, value: impl AsRef<[u8]>) -> &mut Self {
         self.line(format!("{name} {}", quote_if_needed(value.as_ref())))
-    }
-
-    /// Adds recommended settings.
-    pub fn recommend(&mut self, settings: &[Setting]) -> &mut Self {
-        self.lines.extend(settings.iter().map(|setting| setting.line()));
-        self
     }
 
     /// Adds a sentinel's setting for the group.

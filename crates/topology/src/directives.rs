@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use tanist_config::SILENT_AFTER_MS;
 use tanist_text::words::{UnbalancedQuotes, split};
 
 use super::Kind;
-use super::recommended::SILENT_AFTER_MS;
 
 /// Settings of a group on its sentinels. Their lines need not contain `sentinel` and the name of the group.
 pub const GROUP_SETTINGS: [&str; 12] = [
@@ -62,13 +62,14 @@ impl Directives {
         }
     }
 
-    /// Returns `silent-after-milliseconds` for a new group. It has none if these directives set a timeout, which may be long
-    /// on purpose.
-    pub fn silent_after_default(&self) -> Option<u64> {
+    /// Returns `silent-after-milliseconds` for a local group. Its short timeout is not the user's, and must not turn the
+    /// heartbeats off.
+    fn silent_after_default(&self) -> Option<u32> {
         (!self.set_detection()).then_some(SILENT_AFTER_MS)
     }
 
-    /// Adds [`Directives::silent_after_default`], which only Tanist's sentinels accept.
+    /// Keeps the default of the heartbeats in a local group, unless these directives set a timeout. Only Tanist's
+    /// sentinels accept the line.
     pub fn add_silent_after_default(&mut self) {
         let line = self.silent_after_default().map(|ms| format!("silent-after-milliseconds {ms}"));
         self.sentinel.splice(..0, line);

@@ -7,7 +7,7 @@ use tanist_text::words::quote_if_needed;
 
 use super::{DEFAULT_NAME, Endpoint, Kind, Topology, VALID_NAME, is_valid_name, yes_or_no};
 
-const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'shards NUMBER', 'quorum-commit yes', \
+const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'shards NUMBER', 'quorum-commit yes|no', \
                      'node-directive NAME VALUE', 'sentinel-directive NAME VALUE' or 'member-directive HOST PORT NAME VALUE'";
 
 impl Topology {
@@ -56,7 +56,9 @@ impl Topology {
             |member: &Endpoint| format!("{} {}", quote_if_needed(member.host.as_bytes()), member.port);
         let mut lines = vec![format!("group {}", self.name)];
         lines.extend((self.shards > 0).then(|| format!("shards {}", self.shards)));
-        lines.extend(self.quorum_commit.then(|| "quorum-commit yes".to_owned()));
+        lines.extend(
+            self.quorum_commit.map(|is_on| format!("quorum-commit {}", if is_on { "yes" } else { "no" })),
+        );
         for (kind, word) in [(Kind::Node, "node"), (Kind::Sentinel, "sentinel")] {
             lines.extend(self.members(kind).iter().map(|member| format!("{word} {}", address(member))));
             lines.extend(self.directives.lines(kind).iter().map(|line| format!("{word}-directive {line}")));
@@ -76,7 +78,9 @@ impl Topology {
                 self.shards =
                     count.parse().ok().filter(|count| *count > 0).ok_or("expected a number from 1")?
             }
-            ("quorum-commit", [word]) => self.quorum_commit = yes_or_no(word).ok_or("expected yes or no")?,
+            ("quorum-commit", [word]) => {
+                self.quorum_commit = Some(yes_or_no(word).ok_or("expected yes or no")?)
+            }
             ("node", [host, port @ ..]) => self.add(Kind::Node, host, port)?,
             ("sentinel", [host, port @ ..]) => self.add(Kind::Sentinel, host, port)?,
             ("node-directive", [_, ..]) => {
@@ -227,9 +231,9 @@ mod tests {
                     nodes: hosts("n", counts.0),
                     sentinels: hosts("s", counts.1),
                     directives: Directives::default(),
-                    quorum_commit: form % 5 == 0,
+                    quorum_commit: Some(form % 5 == 0),
                 };
-                let mut text = format!("group g{end}quorum-commit {}{end}", if group.quorum_commit { "YES" } else { "no" });
+                let mut text = format!("group g{end}quorum-commit {}{end}", if group.quorum_commit == Some(true) { "YES" } else { "no" });
                 for (word, kind) in [("node", Kind::Node), ("SENTINEL", Kind::Sentinel)] {
                     for member in group.members(kind) {
                         text += &format!("{word} {} {}{end}", written(member.host.as_bytes(), form), member.port);

@@ -10,7 +10,7 @@ mod configuration;
 pub mod directives;
 mod file;
 pub mod hosts;
-pub mod recommended;
+pub mod quorum_commit;
 
 use std::fmt;
 
@@ -102,8 +102,8 @@ pub struct Topology {
     pub sentinels: Vec<Endpoint>,
     /// Directives of its members.
     pub directives: Directives,
-    /// Whether its nodes start quorum commit by themselves.
-    pub quorum_commit: bool,
+    /// Whether its nodes have `quorum-commit yes` or `no`, if the user has chosen that. See [`quorum_commit`].
+    pub quorum_commit: Option<bool>,
 }
 
 impl Topology {
@@ -150,16 +150,6 @@ impl Topology {
         Ok(self)
     }
 
-    /// Adds the directives with which a local group starts quorum commit, if it is requested. As in a container, the other
-    /// directives override them.
-    #[must_use]
-    pub fn for_local_group(mut self) -> Topology {
-        if self.quorum_commit {
-            self.directives.node.splice(..0, [SYNC_ALWAYS, "quorum-commit yes"].map(str::to_owned));
-        }
-        self
-    }
-
     /// Returns the members of one kind.
     pub fn members(&self, kind: Kind) -> &[Endpoint] {
         match kind {
@@ -181,10 +171,6 @@ impl Topology {
         self
     }
 }
-
-/// The default of the nodes in a group with [`Topology::quorum_commit`]. With it, the group needs no operator after a crash of
-/// all nodes.
-pub const SYNC_ALWAYS: &str = "appendfsync always";
 
 /// Parses `yes` or `no`.
 pub fn yes_or_no(word: &str) -> Option<bool> {

@@ -31,13 +31,11 @@ cluster:
   enabled: false
   shards: 3
   replicas: 1
-  nodeTimeoutMilliseconds: 5000
+  nodeTimeoutMilliseconds: ""
   zoneFromLabel: false
   requireZones: false
   skipWait: false
-commonConfiguration: |-
-  appendonly yes
-  save ""
+commonConfiguration: ""
 replica:
   replicaCount: 3
   configuration: ""
@@ -69,9 +67,9 @@ replica:
   holdSeconds: 3600
 sentinel:
   masterSet: mymaster
-  downAfterMilliseconds: 5000
+  downAfterMilliseconds: ""
   silentAfterMilliseconds: ""
-  failoverTimeout: 60000
+  failoverTimeout: ""
   parallelSyncs: 1
   containerSecurityContext: {}
   resources:

@@ -25,7 +25,7 @@ image:
 auth:
   # After a change, delete all pods at once
   enabled: true
-  # Sentinels require the password too
+  # Sentinels require the password from all clients, and not only for changes
   sentinel: true
   # Default: random, and kept by `helm upgrade`. Quote it if it looks like a number. To change it, see docs/start/kubernetes.md
   password: ""
@@ -46,9 +46,8 @@ tls:
   # Clients need a certificate too
   authClients: true
 
-# Recommended: no failure of a minority of the pods loses an acknowledged write. Starts a new group with quorum commit, or
-# converts a running one. If it is empty, a release keeps its setting. false alone does not turn quorum commit off; see
-# docs/operate/quorum-commit.md
+# With quorum commit, no failure of a minority of the pods loses an acknowledged write. A release has it unless this is false;
+# true also fixes the members of a running one. See docs/operate/quorum-commit.md
 quorumCommit: ""
 
 # A cluster of shards instead of one group. It has no sentinels and no masterService, and replica.replicaCount has no effect
@@ -58,8 +57,8 @@ cluster:
   shards: 3
   # In each shard, besides its primary
   replicas: 1
-  # Time without replies that counts as a failure. Heartbeats detect a lost pod after 300 ms, and a crash at once
-  nodeTimeoutMilliseconds: 5000
+  # Time without replies that counts as a failure. Heartbeats detect a lost pod after 300 ms, and a crash at once. Default: 15000
+  nodeTimeoutMilliseconds: ""
   # Puts the nodes of a shard into different zones instead of only on different hosts. The pods need the label
   # topology.kubernetes.io/zone, which Kubernetes 1.35 and later copies from their hosts
   zoneFromLabel: false
@@ -70,10 +69,8 @@ cluster:
   # pods while all are ready
   skipWait: false
 
-# Directives for all data nodes. They have `appendonly yes` unless you set `appendonly no`
-commonConfiguration: |-
-  appendonly yes
-  save ""
+# Directives for all data nodes. They sync each write to an append-only file, and have that file unless you set `appendonly no`
+commonConfiguration: ""
 
 # The data nodes; any of them can be the primary
 replica:
@@ -122,12 +119,12 @@ replica:
 sentinel:
   # The name that clients ask for
   masterSet: mymaster
-  # Time without replies to commands that counts as a failure. A crash is detected at once
-  downAfterMilliseconds: 5000
-  # The same for heartbeats, which a busy node still answers. 0 turns them off. Default: 300 in a new group; an existing group
-  # keeps what it has
+  # Time without replies to commands that counts as a failure. A crash is detected at once. Default: 30000
+  downAfterMilliseconds: ""
+  # The same for heartbeats, which a busy node still answers. 0 turns them off. Default: 300
   silentAfterMilliseconds: ""
-  failoverTimeout: 60000
+  # Default: 180000
+  failoverTimeout: ""
   parallelSyncs: 1
   # Default: replica.containerSecurityContext
   containerSecurityContext: {}

@@ -28,7 +28,7 @@ pub(super) fn added(setting: &Setting, contender: &Contender) -> Result<Vec<Samp
         let gap =
             |extra| drill(setting, contender, fault, extra)?["median"]["gap_ms"].as_f64().context("no gap");
         let plain = gap(&[])?;
-        for (name, extra) in [("quorum", &["--directive", "quorum-commit yes"][..]), ("tls", &["--tls"])] {
+        for (name, extra) in [("quorum", &["--quorum-commit"][..]), ("tls", &["--tls"])] {
             samples.push(Sample { row: format!("gap-added-{name}-{fault}"), value: gap(extra)? - plain });
         }
     }
@@ -88,7 +88,9 @@ fn drill(setting: &Setting, contender: &Contender, fault: &str, extra: &[&str]) 
     // Use all cores: a drill starts a whole group.
     let all = format!("0-{}", std::thread::available_parallelism().map_or(1, usize::from).max(2) - 1);
     command.args(["-c", &all]).arg(&setting.tanist).args(["drill", fault, "--json"]).args(extra);
-    command.args(["--down-after", "1000"]).current_dir(root());
+    // All contenders have the same settings: no files, and asynchronous replication.
+    command.args(["--down-after", "1000", "--directive", "save \"\""]).current_dir(root());
+    command.args((!extra.contains(&"--quorum-commit")).then_some("--quorum-commit=no"));
     if let Some(sentinel) = &contender.sentinel {
         command.arg("--server-bin").arg(&contender.server);
         if !extra.contains(&"--shards") {

@@ -135,6 +135,7 @@ fn start(setting: &Setting, tanist: &Contender) -> Result<(Throwaway, Disks)> {
     let mut topology = Topology::local("bench", (3, port), (3, port + 3))?;
     let directives = [
         "quorum-commit no",
+        "save \"\"",
         "appendonly yes",
         "appendfsync always",
         "client-output-buffer-limit replica 256mb 16mb 60",

@@ -86,13 +86,22 @@ impl Setting {
     pub(crate) fn spec(&self, name: &str, network: Network) -> Result<GroupSpec> {
         let mut topology = match &self.topology {
             Some(file) => {
-                let topology = read_topology(file)?.for_local_group();
+                let mut topology = read_topology(file)?;
+                topology.directives.node.splice(..0, topology.quorum_commit_lines());
                 let smallest = topology.nodes.len().min(topology.sentinels.len());
                 ensure!(smallest >= 2, "{}: the test needs two nodes and two sentinels", file.display());
                 topology
             }
             None => self.local_topology(name)?,
         };
+        // Each plan states its guarantee and its files, for Tanist and the other servers alike.
+        topology.directives.node.insert(0, "save \"\"".to_owned());
+        if self.server_bin.is_none() {
+            topology
+                .directives
+                .node
+                .splice(..0, ["quorum-commit no", "replica-reads local"].map(str::to_owned));
+        }
         topology.directives.extend(Directives::of_options(
             &self.directive,
             &self.sentinel_directive,

@@ -13,7 +13,7 @@
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
 //!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes; `standby`: an observer;
 //!   `twins`: sessions of the proxy beside direct connections; `advice`: the doctor's report and what then happens.
-//! - `busy`: members that take seconds for one write.
+//! - `busy`: members that take seconds for one write; `settings`: replicated directives and users.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -50,6 +50,7 @@ mod rejoins;
 mod removals;
 mod run;
 mod sentinel;
+mod settings;
 mod shards;
 mod stage;
 mod standby;

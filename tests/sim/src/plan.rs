@@ -59,6 +59,8 @@ pub struct Plan {
     pub has_standby: bool,
     /// Whether primaries are cut off and rejoin before the random faults.
     pub tests_rejoins: bool,
+    /// Whether an operator changes directives and users, instead of the random faults.
+    pub tests_settings: bool,
     /// Whether the members of the first group or shard are busy for seconds before the random faults.
     pub tests_busy: bool,
     /// Disks become slow before the random faults.
@@ -427,6 +429,7 @@ impl Plan {
             has_wrong_addresses: false,
             has_standby: false,
             tests_rejoins: false,
+            tests_settings: false,
             tests_busy: false,
             tests_laggards: false,
             tests_removals: false,

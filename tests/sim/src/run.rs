@@ -90,6 +90,9 @@ impl World {
             return self.run_mixups();
         }
         self.boot()?;
+        if self.plan.tests_settings {
+            return self.test_settings();
+        }
         if self.plan.schedules > 0 {
             self.run_schedules()?;
             // A primary can also lose its majority for good after its election.
@@ -266,14 +269,28 @@ impl World {
     pub(crate) fn recover(&mut self) -> Result<(), Failure> {
         let timeout = self.recovery_timeout();
         let result = self.wait_until("the group has recovered", timeout, |w| w.has_recovered());
-        if result.is_ok() || !self.needs_operator() {
+        let conflict = self.conflict_without_sentinels();
+        if result.is_ok() || !self.needs_operator() && conflict.is_none() {
             return result;
         }
         self.loss_accepted = true;
         self.allow_any_loss();
         self.trace.line(self.now, format_args!("OPERATOR accepts the loss"));
-        self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
+        if let Some((primary, replicas)) = conflict {
+            let line = format!("TANIST RESTORE FROM {} {}", primary.address(), crate::world::NODE_PORT);
+            replicas.into_iter().for_each(|replica| self.order_line(replica, &line));
+        } else {
+            self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
+        }
         self.wait_until("the group has recovered with the operator's help", timeout, |w| w.has_recovered())
+    }
+
+    /// R8: returns a primary that has lost its disk and has new writes, and the replicas that keep the former data.
+    fn conflict_without_sentinels(&self) -> Option<(HostId, Vec<HostId>)> {
+        let primary = self.primary().filter(|_| self.plan.sentinels == 0)?;
+        let refuses = |id: &HostId| self.node_status(*id).is_some_and(|s| s.sync_refusal.is_some());
+        let replicas = Vec::from_iter(self.nodes().filter(refuses));
+        (!replicas.is_empty()).then_some((primary, replicas))
     }
 
     /// Stops checking that writes are kept: the operator has accepted their loss.

@@ -100,6 +100,8 @@ pub enum Stage {
     Standby,
     /// Primaries return with diverged logs, while operators write and faults interrupt the difference.
     Rejoins,
+    /// An operator changes a directive and a user by command and in the files, between crashes and restores.
+    Settings,
     /// The doctor examines a group or a cluster in a random state. Its faults are then caused, and its fixes followed.
     Advice,
     /// An operator removes hosts that are gone or only cut off, and they return.
@@ -175,6 +177,7 @@ impl Stage {
             | Stage::OrderedStarts
             | Stage::Standby
             | Stage::Rejoins
+            | Stage::Settings
             | Stage::Advice
             | Stage::Removals
             | Stage::Habits
@@ -346,6 +349,7 @@ impl Stage {
             Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),
             Stage::Rejoins => crate::rejoins::plan(&mut plan),
+            Stage::Settings => crate::settings::plan(&mut plan),
             Stage::Removals => crate::removals::plan(&mut plan),
             Stage::ShardHabits => crate::mishaps::plan_shrinking(&mut plan),
             Stage::Habits => crate::habits::plan(&mut plan),

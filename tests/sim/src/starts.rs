@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn state_file_of_a_former_port_has_its_new_name_after_a_power_failure() {
-        let config = ServerConfig { port: NODE_PORT, tls_port: 1, ..ServerConfig::default() };
+        let config = ServerConfig { port: NODE_PORT, tls_port: 1, ..ServerConfig::of_redis() };
         for seed in 0..20 {
             let mut disk = Disk::default();
             disk.volume.borrow_mut().create_synced("/data/tanist-1.state", b"promises");

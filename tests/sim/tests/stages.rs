@@ -49,6 +49,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Sessions,
         Stage::Standby,
         Stage::Rejoins,
+        Stage::Settings,
         Stage::Advice,
         Stage::Removals,
         Stage::Habits,
@@ -76,6 +77,7 @@ fn seeds_pass_on_every_stage() {
         let min_writes = if matches!(
             stage,
             Stage::Advice
+                | Stage::Settings
                 | Stage::Stragglers
                 | Stage::MovesShort
                 | Stage::QuorumShort

@@ -221,6 +221,9 @@ pub(super) const PARTS: &[Part] = &[
         isolated("group and cluster", "$PYTEST tests/deploy/test_compose.py --packages=$BUILT/packages/"),
         isolated("three hosts", "$PYTEST tests/deploy/test_docker_hosts.py --tanist=$TESTED/tanist --packages=$BUILT/packages/ --previous=$BUILT/8e44392/tanist"),
     ]),
+    full("defaults", &[
+        isolated("ways and faults", "$PYTEST tests/deploy/test_defaults.py --tanist=$TESTED/tanist --packages=$BUILT/packages/ -n2"),
+    ]),
     // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
     with_assertions(full("assertions", &[
         REGISTERS, ALL_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS, TCL, OPERATORS, HANGING_DISKS, REPLICATION, COMPARISON, MIGRATION,
@@ -249,6 +252,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),
         computes("divergences", "$BUILT/debug/tanist-sim --seeds 200 --stage divergences"),
         computes("rejoins", "$BUILT/debug/tanist-sim --seeds 200 --stage rejoins"),
+        computes("settings", "$BUILT/debug/tanist-sim --seeds 200 --stage settings"),
         computes("removals", "$BUILT/debug/tanist-sim --seeds 100 --stage removals"),
         computes("habits", "$BUILT/debug/tanist-sim --seeds 300 --stage habits"),
         computes("habits in a shard", "$BUILT/debug/tanist-sim --seeds 40 --stage shard-habits"),

@@ -73,7 +73,8 @@ impl Group {
     pub(crate) fn default_account(&self, kind: Kind) -> Account {
         Account::with_password(match kind {
             Kind::Node => self.password.as_deref(),
-            Kind::Sentinel => self.sentinel_password.as_deref(),
+            // A sentinel without a password of its own takes that of its nodes.
+            Kind::Sentinel => self.sentinel_password.as_deref().or(self.password.as_deref()),
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The group that a container or a command belongs to, described by a file or by environment variables.
 
 mod accounts;
+mod quorum_option;
 mod tls;
 
 use std::collections::BTreeMap;
@@ -10,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_client::{Client, Login, TlsOptions};
-use tanist_config::file::ConfigFile;
 use tanist_observation::Listing;
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
 pub use accounts::Users;
+pub use quorum_option::QuorumOption;
 
 /// Time for all sentinels to answer, including name lookups.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -42,10 +43,6 @@ pub struct Group {
     pub tls: Option<TlsFiles>,
     /// `TANIST_ALL_NODES_FILE`: a list of all nodes, which changes with the size of the group.
     pub all_nodes_file: Option<PathBuf>,
-    /// `silent-after-milliseconds` if the group is new: `TANIST_SILENT_AFTER_DEFAULT`, or that of the topology.
-    pub silent_after_default: Option<u64>,
-    /// `TANIST_QUORUM_COMMIT_WAIT`. Unlike the directive, it does not keep an earlier image from starting.
-    pub quorum_commit_wait: Option<String>,
     /// `TANIST_HOLD_SECONDS`: how long a node may keep running after SIGTERM while the majority depends on it.
     pub max_hold: Option<Duration>,
     /// `TANIST_GRACE_SECONDS`: how long a member may take to end after that wait.
@@ -116,10 +113,7 @@ impl Group {
             yes_or_no(&word).with_context(|| format!("TANIST_QUORUM_COMMIT is '{word}'; set it to yes or no"))
         };
         let quorum_commit = variable("TANIST_QUORUM_COMMIT").map(choice).transpose()?;
-        topology.quorum_commit = quorum_commit.unwrap_or(topology.quorum_commit);
-        let silent_after = variable("TANIST_SILENT_AFTER_DEFAULT").map(|ms| ms.parse()).transpose();
-        let silent_after =
-            silent_after.context("TANIST_SILENT_AFTER_DEFAULT must be a number of milliseconds")?;
+        topology.quorum_commit = quorum_commit.or(topology.quorum_commit);
         let seconds = |name: &str| {
             let seconds = variable(name).map(|text| text.parse().map(Duration::from_secs)).transpose();
             seconds.with_context(|| format!("{name} must be whole seconds, such as 120"))
@@ -133,8 +127,6 @@ impl Group {
             tls: tls::read(&variable)?,
             // A node changes its working directory.
             all_nodes_file: variable("TANIST_ALL_NODES_FILE").map(std::path::absolute).transpose()?,
-            silent_after_default: silent_after.or(topology.directives.silent_after_default()),
-            quorum_commit_wait: variable("TANIST_QUORUM_COMMIT_WAIT"),
             max_hold: seconds("TANIST_HOLD_SECONDS")?,
             grace: seconds("TANIST_GRACE_SECONDS")?,
             file: variable("TANIST_TOPOLOGY").map(std::path::absolute).transpose()?,
@@ -168,14 +160,7 @@ impl Group {
     pub fn current_topology(&self) -> Result<Topology> {
         let Some(file) = &self.file else { return Ok(self.topology.clone()) };
         let topology = read_topology(file)?;
-        Ok(Topology { quorum_commit: self.quorum_commit.unwrap_or(topology.quorum_commit), ..topology })
-    }
-
-    /// Returns whether the variable or the file sets quorum commit to `no`, instead of just lacking it.
-    pub fn declines_quorum_commit(&self) -> bool {
-        let file = || ConfigFile::parse(&durable::read_text(self.file.as_ref()?).ok()?).ok();
-        let has_line = |file: ConfigFile| file.statements().any(|line| line.name == "quorum-commit");
-        !self.topology.quorum_commit && (self.quorum_commit.is_some() || file().is_some_and(has_line))
+        Ok(Topology { quorum_commit: self.quorum_commit.or(topology.quorum_commit), ..topology })
     }
 
     /// Whether the nodes form a cluster.
@@ -212,15 +197,6 @@ impl Group {
             *votes.entry(answer).or_insert(0) += 1;
         }
         self.choose(votes)
-    }
-
-    /// Returns `silent-after-milliseconds` for a sentinel without a file: that of the running sentinels, which may have none.
-    /// If none replies, the group is taken for a new one.
-    pub fn ask_for_silent_after(&self) -> Option<u64> {
-        let values = self.ask_sentinels(|group, sentinel| {
-            Ok(tanist_client::sentinels::group(sentinel, &group.topology.name)?.silent_after_milliseconds)
-        });
-        values.into_iter().max().unwrap_or(self.silent_after_default)
     }
 
     /// Returns whether each sentinel that replies is connected to the replica with this run id.
@@ -356,7 +332,7 @@ mod tests {
         std::fs::write(&path, "node a\nquorum-commit yes\n").unwrap();
         let with = |word| {
             let read = group(&[("TANIST_TOPOLOGY", path.to_str().unwrap()), ("TANIST_QUORUM_COMMIT", word)]);
-            read.ok().map(|group| group.topology.quorum_commit)
+            read.ok().and_then(|group| group.topology.quorum_commit)
         };
         assert_eq!(["", "no", "Yes", "1"].map(with), [Some(true), Some(false), Some(true), None]);
     }

@@ -8,7 +8,8 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::is_empty;
 use tanist_client::{Account, Client};
-use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
+use tanist_topology::quorum_commit::SYNC_ALWAYS;
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, yes_or_no};
 
 use super::login::Logins;
 use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
@@ -18,7 +19,7 @@ use crate::cluster::address_of;
 use crate::environment::Group;
 use crate::observe::cluster_map;
 use crate::output::print_result;
-use crate::{host, reshard};
+use crate::{founding, host, reshard};
 
 /// The directives of a cluster that all of its nodes should have in common.
 const SHARED: [&str; 8] = [
@@ -84,7 +85,6 @@ impl Join {
                 .context("nothing was changed")?;
             node.protect(&settings)?;
             settings.apply(&mut node.client)?;
-            super::node::make_info_compatible(&mut node.client)?;
             node.open_and_save()?;
             settings.report()?;
             lines.iter().try_for_each(|lines| restart_with(&mut node, lines))?;
@@ -127,7 +127,7 @@ impl Join {
             if !self.own_settings {
                 settings = Settings::compare(client, address, &mut node.client)?;
                 if settings.ends_persistence() && has_storing_node(client, logins)? {
-                    settings.keep_snapshots();
+                    settings.keep_files();
                 }
             }
         }
@@ -179,20 +179,30 @@ fn directives(
 ) -> Result<Configuration> {
     let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
     config.cluster_mode(&this.host, tanist_client::tls().is_some());
-    let mut has_quorum_commit = group.topology.quorum_commit;
+    let is_default = group.topology.survives_a_failure() && founding::is_default_for(own)?;
+    let mut choice = group.topology.quorum_commit.or(is_default.then_some(true));
     if let Some(model) = model {
-        has_quorum_commit = check_quorum_commit(group, model)?;
+        choice = check_quorum_commit(group, model)?;
         for name in SHARED {
             let value = model.client.setting(name)?;
-            if value != own.setting(name)? {
+            // A line with the timeout would turn the default of the heartbeats off.
+            let has_timeout =
+                name == "cluster-silent-after" && config.names().any(|set| set == "cluster-node-timeout");
+            if value != own.setting(name)? || has_timeout {
                 config.set(name, value);
             }
         }
-    } else if let (Some(ms), "0") = (group.silent_after_default, &*own.setting("cluster-silent-after")?) {
-        config.set("cluster-silent-after", ms.to_string());
     }
-    if has_quorum_commit {
-        config.set("quorum-commit", "yes");
+    let info = own.describe()?;
+    if choice == Some(true)
+        && info.has_aof
+        && info.leaves_unchosen("appendfsync")
+        && own.setting("appendfsync")? != "always"
+    {
+        config.line(SYNC_ALWAYS);
+    }
+    if let Some(is_on) = choice {
+        config.set("quorum-commit", if is_on { "yes" } else { "no" });
     }
     Ok(config)
 }
@@ -201,22 +211,22 @@ fn directives(
 /// or because its bus listens only on the loopback interface, which `CONFIG SET bind` does not change.
 fn missing_directives(wanted: &Configuration, own: &mut Client) -> Result<Option<Configuration>> {
     let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
-    let lacks_quorum_commit =
-        wanted.names().any(|name| name == "quorum-commit") && own.setting("quorum-commit")? == "no";
-    if lacks_quorum_commit {
-        config.set("quorum-commit", "yes");
-    }
+    let present = format!("quorum-commit {}", own.setting("quorum-commit")?);
+    let text = wanted.file();
+    let lacking = text.lines().find(|line| line.starts_with("quorum-commit ") && *line != present);
+    let lacks_quorum_commit = lacking.is_some();
+    lacking.into_iter().for_each(|line| _ = config.line(line));
     Ok((lacks_quorum_commit || binds_only_loopback(&own.setting("bind")?)).then_some(config))
 }
 
-/// Fails if quorum commit is requested for a cluster that runs without it. Returns whether that has it.
-fn check_quorum_commit(group: &Group, Peer { client, address, .. }: &mut Peer) -> Result<bool> {
-    let is_on = client.describe()?.quorum_size.is_some();
+/// Fails if the option contradicts the cluster. Returns the choice of that cluster; `None` for `auto`.
+fn check_quorum_commit(group: &Group, Peer { client, address, .. }: &mut Peer) -> Result<Option<bool>> {
+    let value = client.setting("quorum-commit")?;
     ensure!(
-        is_on || !group.topology.quorum_commit,
-        "{address} has no quorum commit. Turn it on in the cluster first"
+        group.topology.quorum_commit.is_none_or(|wanted| yes_or_no(&value) == Some(wanted)),
+        "{address} has quorum-commit {value}. Change that in the cluster first"
     );
-    Ok(is_on)
+    Ok(yes_or_no(&value))
 }
 
 /// Appends directives to the node's file, and restarts its service.

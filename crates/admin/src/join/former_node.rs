@@ -60,7 +60,7 @@ pub(super) fn warn_of_enabled_service(node: &mut Client) -> Result<()> {
 }
 
 fn read(text: &[u8]) -> ServerConfig {
-    let mut config = ServerConfig::default();
+    let mut config = ServerConfig::of_redis();
     for line in ConfigFile::parse(text).iter().flat_map(ConfigFile::statements) {
         let args = line.text_args();
         // The file may have directives of other versions.
@@ -71,7 +71,7 @@ fn read(text: &[u8]) -> ServerConfig {
 
 /// Returns those of the directives that the file does not leave at their default.
 fn changed_settings(text: &[u8]) -> Vec<(&'static str, String)> {
-    let (defaults, config) = (ServerConfig::default(), read(text));
+    let (defaults, config) = (ServerConfig::of_redis(), read(text));
     let changed = NAMES.into_iter().filter(|name| config.get(name) != defaults.get(name));
     changed.filter_map(|name| Some((name, config.get(name)?))).collect()
 }

@@ -280,12 +280,15 @@ impl OtherSentinel {
         };
         let is_public = is_allowed(&["SENTINEL", "MASTERS"])?;
         // No group has a comma in its name, so nothing is reset.
-        let is_open = is_allowed(&["SENTINEL", "RESET", ","])?;
-        if !is_open {
+        let probe = client.call(&["SENTINEL", "RESET", ","])?;
+        // Neither it nor its nodes have a password, so its host has not joined yet.
+        let is_protected = probe.as_error().is_some_and(|error| error.starts_with(b"DENIED"));
+        let is_open = probe.as_error().is_none();
+        if !is_open && !is_protected {
             login::send_any(logins, &mut client)?;
         }
         let mut groups = sentinels::groups(&mut client).context("SENTINEL MASTERS")?;
-        groups.retain(|group| !is_example(group));
+        groups.retain(|group| !is_example(group) && !is_protected);
 
         Ok(OtherSentinel { address: address.clone(), client, is_public, is_open, groups })
     }

@@ -36,7 +36,7 @@ pub(crate) use self::quorum::repeat;
 use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;
-use crate::environment::{Group, Users};
+use crate::environment::{Group, QuorumOption, Users};
 use crate::host;
 use crate::output::{print_result, print_stderr};
 use crate::suggest::Access;
@@ -46,6 +46,9 @@ use crate::suggest::Access;
 /// Run it with the same list on every host, in any order. A running group keeps its name and its primary, and the node receives
 /// its data, users and settings. In a new group, the first host of the list has the primary. Everything is checked before the
 /// first change, and the command can be repeated.
+///
+/// Quorum commit begins when all listed hosts have joined, and a new, empty group refuses writes until then. TANIST_QUORUM_COMMIT
+/// can replace the option.
 ///
 /// If a listed host is in a cluster, the node is restarted in cluster mode. When all listed hosts are ready, the new ones
 /// become replicas of shards that lack some, or form new shards and get their part of the slots.
@@ -67,10 +70,8 @@ pub struct Join {
     /// Fail instead of beginning a new group; use it on a host that was reinstalled
     #[arg(long)]
     existing: bool,
-    /// Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then [default:
-    /// TANIST_QUORUM_COMMIT]
-    #[arg(long)]
-    quorum_commit: bool,
+    #[command(flatten)]
+    quorum_commit: QuorumOption,
     /// Replace the data of this host's node with that of the group
     #[arg(long)]
     discard_data: bool,
@@ -84,6 +85,17 @@ pub struct Join {
     users: Users,
     #[command(flatten)]
     tls: TlsOptions,
+}
+
+/// The result of all checks, before the first change.
+struct Checked {
+    plan: Plan,
+    node: LocalNode,
+    sentinel: LocalSentinel,
+    settings: Settings,
+    members: Members,
+    /// The group gets `quorum-commit yes` without the option.
+    is_quorum_default: bool,
 }
 
 fn warn(text: impl Display) {
@@ -100,13 +112,14 @@ impl Join {
         if self.shards.is_some() || !peers.is_empty() {
             return self.join_cluster(&group, &logins, peers);
         }
-        let (plan, mut node, sentinel, mut settings, mut members) =
+        let Checked { plan, mut node, sentinel, mut settings, mut members, is_quorum_default } =
             self.check(&group, &mut logins).context("nothing was changed")?;
         plan.founding_warning().into_iter().for_each(warn);
         let mut sentinel = sentinel.start(&plan, &logins)?;
         let was_member = node.state.info.is_linked() || node.state.has_replicas();
         node.discard_data()?;
-        let wants_quorum = quorum::prepare(&group.topology, &plan, &mut node, &mut members)?;
+        let choice = group.topology.quorum_commit.or(is_quorum_default.then_some(true));
+        let wants_quorum = quorum::prepare(&group.topology, choice, &plan, &mut node, &mut members)?;
         node.configure(&plan, &mut settings)?;
         if !plan.follows() && !self.own_settings {
             node.share_settings(&plan, &mut members)?;
@@ -136,16 +149,15 @@ impl Join {
             print_result(format_args!("this host has the primary of {}", plan.name))?;
         }
         if wants_quorum {
-            quorum::start(&group.topology.nodes, &plan, &logins.node, was_member)?;
+            let is_requested = was_member && group.topology.quorum_commit.is_some();
+            quorum::start(&group.topology.nodes, &plan, &logins.node, is_requested)?;
+        } else if choice == Some(false) {
+            quorum::end(&group.topology.nodes, &logins.node)?;
         }
         Ok(())
     }
 
-    fn check(
-        &self,
-        group: &Group,
-        logins: &mut Logins,
-    ) -> Result<(Plan, LocalNode, LocalSentinel, Settings, Members)> {
+    fn check(&self, group: &Group, logins: &mut Logins) -> Result<Checked> {
         let this = this_host(&group.topology)?;
         // The certificate of this host need not name its loopback address.
         tanist_runtime::tls::note_host_name([127, 0, 0, 1].into(), &this.host);
@@ -183,7 +195,7 @@ impl Join {
             node.state.follows().filter(|at| node.state.has_data() && !plan.is_in_group(at, &members.hosts));
         let is_followed_up = foreign.is_some_and(|at| matches!(members::connect(&at), Ok(Ok(_))));
         node.past = Past::check(&plan, &members.hosts, self.discard_data, is_followed_up)?;
-        if group.topology.quorum_commit {
+        if group.topology.quorum_commit == Some(true) {
             members.require_tanist(&plan.name, &logins.sentinel)?;
         }
         let mut settings = self.settings(&plan, &mut node, &mut members)?;
@@ -195,13 +207,16 @@ impl Join {
                 || former_node::stored_data()
                 || replicas.iter().any(|at| settings::stores_data(members.client(at)))
             {
-                settings.keep_snapshots();
+                settings.keep_files();
             }
         }
+        let is_quorum_default = group.topology.quorum_commit.is_none()
+            && members.require_tanist(&plan.name, &logins.sentinel).is_ok()
+            && quorum::is_default(&group.topology, &mut node, &settings, &mut members);
         let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut members)?;
         unread::require_none(&mut node.client)?;
         node.require_writable_files()?;
-        Ok((plan, node, sentinel, settings, members))
+        Ok(Checked { plan, node, sentinel, settings, members, is_quorum_default })
     }
 
     /// Returns the users and settings that the node gets from the group.
@@ -244,7 +259,9 @@ impl Join {
         let variable = |name: &str| match name {
             "TANIST_NODES" => Some(hosts.clone()),
             "TANIST_GROUP" if self.name.is_some() => self.name.clone(),
-            "TANIST_QUORUM_COMMIT" if self.quorum_commit => Some("yes".to_owned()),
+            "TANIST_QUORUM_COMMIT" if self.quorum_commit.choice.is_some() => {
+                self.quorum_commit.word().map(str::to_owned)
+            }
             "TANIST_SHARDS" => self.shards.map(|count| count.to_string()),
             "TANIST_SENTINELS" | "TANIST_TOPOLOGY" => None,
             _ => std::env::var(name).ok(),

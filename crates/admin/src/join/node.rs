@@ -14,7 +14,6 @@ use tanist_client::{Client, fields};
 use tanist_observation::Info;
 use tanist_protocol::{Address, Request};
 use tanist_topology::hosts::is_loopback;
-use tanist_topology::recommended::{self, Setting};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::{self, Login, Logins};
@@ -59,15 +58,6 @@ pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
     fields(&node.request(&["CONFIG", "GET", name])?)
         .remove(name)
         .with_context(|| format!("the node does not report {name}"))
-}
-
-/// Sets `compatible-info` on a new member, unless the operator has chosen a value or its release lacks the directive.
-pub(super) fn make_info_compatible(node: &mut Client) -> Result<()> {
-    let Setting { name, value } = recommended::COMPATIBLE_INFO;
-    if node.setting(name)? == "auto" {
-        node.request(&["CONFIG", "SET", name, value])?;
-    }
-    Ok(())
 }
 
 /// Whether a value of `bind` keeps other hosts out. The command then replaces it.
@@ -190,16 +180,6 @@ impl LocalNode {
         // The password comes first, so that the node is never open to other hosts without one.
         self.protect(settings)?;
         let node = &mut self.client;
-        let mut suspended = Vec::new();
-        for own in
-            recommended::OF_GROUP.into_iter().filter(|_| plan.follows() && self.state.follows().is_none())
-        {
-            // The resync brings the value of the group. Copied users must be the node's own to outlast it.
-            if node.setting(own.name)? == own.value {
-                node.request(&["CONFIG", "SET", own.name, "no"])?;
-                suspended.push(own);
-            }
-        }
         settings.apply(node)?;
         if self.state.is_open && settings.has_user("default") {
             // Sentinels of Redis that have connected before their user existed would stay logged in as this one.
@@ -207,9 +187,6 @@ impl LocalNode {
         }
         // A member keeps the address under which the group has it.
         let is_member = self.state.info.is_linked() || self.state.has_replicas();
-        if !is_member {
-            make_info_compatible(node)?;
-        }
         let is_clone = is_of_neighbour(plan, &setting(node, "replica-announce-ip")?);
         if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && has_other_source(plan) {
             node.configure(config(plan).announce(&plan.this.host, None))?;
@@ -224,10 +201,6 @@ impl LocalNode {
         } else if !plan.follows() && (self.state.follows().is_some() || self.state.detached_from().is_some())
         {
             node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
-        }
-        if !plan.is_primary_up {
-            // The resync may never come, and this node may then begin the group.
-            node.configure(config(plan).recommend(&suspended))?;
         }
         // This comes after the role, or former replicas could copy an empty primary at this address.
         self.open_and_save()

@@ -15,6 +15,7 @@ use tanist_topology::{Endpoint, Topology};
 use super::login::Login;
 use super::members::Members;
 use super::node::{LocalNode, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
+use super::settings::Settings;
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;
@@ -27,6 +28,7 @@ const RETRY: Duration = Duration::from_millis(50);
 /// this command or an earlier one has requested it.
 pub(super) fn prepare(
     topology: &Topology,
+    choice: Option<bool>,
     plan: &Plan,
     node: &mut LocalNode,
     members: &mut Members,
@@ -45,17 +47,46 @@ pub(super) fn prepare(
         Origin::Existing => is_set(node),
         _ => is_set(node) || members.hosts.nodes.clone().iter().any(|(at, _)| is_set(members.client(at))),
     };
-    let is_new = topology.quorum_commit && plan.origin != Origin::Existing;
+    let was_forming = was_forming && choice != Some(false);
+    let is_new = choice == Some(true) && plan.origin != Origin::Existing;
     let is_forming = (was_forming || is_new) && !has_data && topology.nodes.len() > 1;
     if is_forming != is_set(node) {
         node.request(&["CONFIG", "SET", FORMING, if is_forming { "yes" } else { "no" }])?;
     }
-    Ok(was_forming || topology.quorum_commit)
+    Ok(was_forming || choice == Some(true))
+}
+
+/// Returns whether the nodes get `quorum-commit yes` without the option. `settings` are those that this host's node will copy.
+pub(super) fn is_default(
+    topology: &Topology,
+    node: &mut LocalNode,
+    settings: &Settings,
+    members: &mut Members,
+) -> bool {
+    let others = Vec::from_iter(members.hosts.nodes.iter().map(|(address, _)| address.clone()));
+    let suits = |node: &mut Client| founding::is_default_for(node).unwrap_or(false);
+    topology.survives_a_failure()
+        && !settings.changes_files()
+        && suits(&mut node.client)
+        && others.iter().all(|address| suits(members.client(address)))
+}
+
+/// Turns quorum commit off on the listed nodes that have joined, and saves that in their files. The others get it when they join.
+pub(super) fn end(listed: &[Endpoint], login: &Login) -> Result<()> {
+    let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
+    for mut node in listed.iter().filter_map(|address| account.reach(address).ok()) {
+        if node.setting("quorum-commit").is_ok_and(|value| !value.is_empty()) {
+            node.set_timeout(Some(REPLY_TIMEOUT))?;
+            node.request(&["CONFIG", "SET", "quorum-commit", "no", FORMING, "no"])?;
+            node.request(&["CONFIG", "REWRITE"])?;
+        }
+    }
+    Ok(print_result("quorum commit is off, so a failover can lose acknowledged writes")?)
 }
 
 /// Starts quorum commit if all nodes have joined, and saves it in their files. Otherwise prints what is missing. That is an
-/// error if this host `was_member` of a running group: no command on another host will follow.
-pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, was_member: bool) -> Result<()> {
+/// error if it `is_requested` on a member of a running group: no command on another host will follow.
+pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, is_requested: bool) -> Result<()> {
     let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
     let mut nodes = vec![plan.primary.clone()];
     nodes.extend(listed.iter().filter(|node| !host::is_same_member(node, &plan.primary)).cloned());
@@ -68,7 +99,7 @@ pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, was_member:
                 primary.is_some_and(|mut primary| setting(&mut primary, FORMING).is_ok_and(|is| is == "no"));
             let text = match members {
                 Some(_) => "quorum commit is on",
-                None if was_member && is_running => {
+                None if is_requested && is_running => {
                     return Err(missing
                         .context("quorum commit is not on; repeat this command when all listed hosts run"));
                 }
@@ -126,7 +157,7 @@ fn save(address: &Endpoint, account: &Account) -> Result<()> {
     if setting(&mut node, "quorum-commit")? != "yes" || setting(&mut node, FORMING)? == "yes" {
         bail!("it has not received the members");
     }
-    Ok(node.request(&["CONFIG", "REWRITE"]).map(drop)?)
+    founding::complete_and_save(&mut node)
 }
 
 fn retry<T>(step: impl FnMut() -> Result<T>) -> Result<T> {

@@ -1,11 +1,12 @@
 //! Protects and configures the sentinel of this host.
 
 use anyhow::{Context, Result};
-use tanist_advice::changes::arrival::{Hosts, Origin, Plan};
+use tanist_advice::changes::arrival::{Hosts, Plan};
 use tanist_client::{Client, Value, items, sentinels};
+use tanist_config::SILENT_AFTER_MS;
 use tanist_observation::{Fields, Monitored};
-use tanist_protocol::ANONYMOUS_USER;
-use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority, recommended};
+use tanist_protocol::{ANONYMOUS_USER, DISCOVERY_COMMANDS};
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
 
 use super::login::{Login, Logins};
 use super::members::{self, Members, OtherSentinel};
@@ -28,11 +29,6 @@ const COPIED: [&str; 7] = [
     "pick-policy",
     "stale-view-timeout",
 ];
-/// What clients need to find the primary and to follow its changes. `PUBLISH` and the votes can move the primary.
-const DISCOVERY: &str = "on nopass &* +ping +info +role +command +client|setname +client|setinfo +client|getname +client|id \
-    +subscribe +psubscribe +unsubscribe +punsubscribe +sentinel|get-master-addr-by-name +sentinel|get-primary-addr-by-name \
-    +sentinel|masters +sentinel|primaries +sentinel|master +sentinel|primary +sentinel|replicas +sentinel|slaves \
-    +sentinel|sentinels +sentinel|ckquorum +sentinel|myid";
 
 /// The sentinel of this host, before the first change.
 pub(super) struct LocalSentinel {
@@ -135,7 +131,12 @@ fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Login
         }
     }
     if is_public {
-        let rules: Vec<Vec<u8>> = DISCOVERY.split(' ').map(Into::into).collect();
+        let rules: Vec<Vec<u8>> = ["on", "nopass", "&*"]
+            .map(str::to_owned)
+            .into_iter()
+            .chain(DISCOVERY_COMMANDS.map(|name| format!("+{name}")))
+            .map(Into::into)
+            .collect();
         set_user(client, ANONYMOUS_USER.as_bytes(), &rules, &[])?;
     } else {
         client.request(&["ACL", "DELUSER", ANONYMOUS_USER])?;
@@ -179,6 +180,17 @@ fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Login
     // Only a sentinel with an ACL file needs and accepts this.
     client.call(&["ACL", "SAVE"])?;
     others.iter_mut().filter(|other| other.is_open).try_for_each(|other| share_password(other, password))
+}
+
+/// Removes the timeouts if they are the defaults of their sentinel. As choices, they would turn the heartbeats off or fix them.
+fn drop_default_timeouts(settings: &mut Fields, is_foreign: bool) {
+    let has = |name: &str, value: &str| settings.get(name).is_some_and(|own| own == value);
+    if has("down-after-milliseconds", "30000")
+        && (is_foreign || has("silent-after-milliseconds", &SILENT_AFTER_MS.to_string()))
+    {
+        settings.remove("down-after-milliseconds");
+        settings.remove("silent-after-milliseconds");
+    }
 }
 
 /// Returns the quorum for a group of `sentinels` that gets one more, if it changes. A majority stays a majority; any other
@@ -250,14 +262,16 @@ impl Started {
             let quorum = raised.or(usual).unwrap_or(majority(plan.hosts));
             self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
             let mut settings = std::mem::take(&mut self.example);
-            if settings.is_empty() && plan.origin != Origin::Existing {
-                settings.extend(recommended::TIMEOUTS.map(|(name, ms)| (name.to_owned(), ms.to_string())));
-            }
             // The sentinels of an existing group show this setting only if they have it.
+            let is_foreign = self
+                .others
+                .first_mut()
+                .is_some_and(|model| model.client.process().is_ok_and(|own| !own.is_tanist()));
             if let Some(model) = model {
                 settings.remove("silent-after-milliseconds");
                 settings.extend(model.settings);
             }
+            drop_default_timeouts(&mut settings, is_foreign);
             let mut config = new();
             config.node_login(user, password);
             for (option, value) in COPIED.iter().filter_map(|option| settings.get_key_value(*option)) {

@@ -5,7 +5,7 @@ use tanist_client::{Client, Value, fields, items, text};
 use tanist_config::{Directive, Module, Mutability, ServerConfig};
 use tanist_observation::{Fields, Info};
 use tanist_protocol::NodeRole;
-use tanist_topology::{Endpoint, recommended};
+use tanist_topology::Endpoint;
 
 use super::warn;
 use crate::output::print_result;
@@ -49,6 +49,9 @@ const OWN: [&str; 33] = [
 
 /// The defaults of Redis and Valkey that differ from ours. A server with such a value has not chosen it.
 const OF_BOTH: [(&str, &str); 2] = [("activedefrag", "no"), ("rdb-version-check", "strict")];
+/// Their defaults for the files.
+const FILES_OF_BOTH: [(&str, &str); 3] =
+    [("appendfsync", "everysec"), ("appendonly", "no"), ("save", "3600 1 300 100 60 10000")];
 /// Further ones of Redis, and of Valkey before version 8.
 const OF_REDIS: [(&str, &str); 8] = [
     ("hide-user-data-from-log", "no"),
@@ -82,7 +85,6 @@ pub(super) fn is_shared(directive: &Directive) -> bool {
     // The settings of the group arrive through the replication log, and `quorum::prepare` decides whether it is forming.
     directive.state.has_effect()
         && !["quorum-commit", "quorum-commit-forming"].contains(&name)
-        && recommended::OF_GROUP.iter().all(|setting| setting.name != name)
         && (!is_own || name.starts_with("tls-auth-clients"))
 }
 
@@ -95,7 +97,13 @@ pub(super) fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<
 fn is_foreign_default(config: &Fields, setting: (&str, &str)) -> bool {
     let (is_tanist, is_recent_valkey) =
         (config.contains_key("quorum-commit"), config.contains_key("dual-channel-replication-enabled"));
-    !is_tanist && (OF_BOTH.contains(&setting) || !is_recent_valkey && OF_REDIS.contains(&setting))
+    // The directives about the files belong together: a choice of save points includes `appendonly no`.
+    let has_default_files =
+        FILES_OF_BOTH.iter().all(|(name, value)| config.get(*name).is_some_and(|own| own == value));
+    !is_tanist
+        && (has_default_files && FILES_OF_BOTH.contains(&setting)
+            || OF_BOTH.contains(&setting)
+            || !is_recent_valkey && OF_REDIS.contains(&setting))
 }
 
 /// Returns the built-in modules whose commands a server has.
@@ -223,14 +231,21 @@ impl Settings {
     pub(super) fn ends_persistence(&self) -> bool {
         let copies =
             |name: &str, value: &str| self.values.iter().any(|(n, v)| (*n, v.as_str()) == (name, value));
-        copies("save", "") && !copies("appendonly", "yes")
+        copies("save", "") && copies("appendonly", "no")
     }
 
-    /// Leaves the save points of the node as they are. Some groups let only their replicas save, to spare the primary.
-    pub(super) fn keep_snapshots(&mut self) {
-        self.values.retain(|(name, _)| *name != "save");
-        let text = "the primary stores no data, but a replica does or did, so this node keeps saving snapshots. To turn \
-                    that off, set its save points to an empty text with `CONFIG SET` and `CONFIG REWRITE`";
+    /// Whether the node would no longer sync each write.
+    pub(super) fn changes_files(&self) -> bool {
+        self.values
+            .iter()
+            .any(|(name, _)| ["appendfsync", "appendonly", "no-appendfsync-on-rewrite"].contains(name))
+    }
+
+    /// Leaves the files of the node as they are. Some groups let only their replicas save, to spare the primary.
+    pub(super) fn keep_files(&mut self) {
+        self.values.retain(|(name, _)| !FILES_OF_BOTH.iter().any(|(file, _)| file == name));
+        let text = "the primary stores no data, but a replica does or did, so this node keeps its files. To turn \
+                    them off, send it `CONFIG SET save '' appendonly no` and `CONFIG REWRITE`";
         self.warnings.push(text.to_owned());
     }
 
@@ -371,9 +386,9 @@ mod tests {
     #[test]
     fn shared_settings_are_copied_and_those_of_a_host_are_not() {
         let theirs =
-            [("appendonly", "yes"), ("save", ""), ("dir", "/x"), ("port", "1"), ("quorum-commit", "yes")];
+            [("appendonly", "no"), ("save", ""), ("dir", "/x"), ("port", "1"), ("quorum-commit", "yes")];
         let settings = compare(&theirs, &[]).unwrap();
-        assert_eq!(settings.values, [("save", String::new()), ("appendonly", "yes".into())]);
+        assert_eq!(settings.values, [("save", String::new()), ("appendonly", "no".into())]);
         assert_eq!(settings.warnings, [""; 0]);
     }
 
@@ -403,9 +418,9 @@ mod tests {
     #[test]
     fn snapshots_can_stay_on_beside_a_primary_that_stores_nothing() {
         assert!(!compare(&[("save", ""), ("appendonly", "yes")], &[]).unwrap().ends_persistence());
-        let mut settings = compare(&[("save", ""), ("maxmemory", "5")], &[]).unwrap();
+        let mut settings = compare(&[("save", ""), ("appendonly", "no"), ("maxmemory", "5")], &[]).unwrap();
         assert!(settings.ends_persistence());
-        settings.keep_snapshots();
+        settings.keep_files();
         assert_eq!((settings.values, settings.warnings.len()), (vec![("maxmemory", "5".into())], 1));
     }
 

@@ -112,7 +112,7 @@ mod tests {
         let save = ("save", "3600 1 300 100 60 10000");
         let running = [("appendonly", "no"), ("maxmemory", "7"), ("appendfsync", "always"), save];
         let running = running.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        assert_eq!(unread(&file, &running, &[b"default"]), ["user app", "appendonly"]);
+        assert_eq!(unread(&file, &running, &[b"default"]), ["user app", "appendfsync"]);
     }
 
     #[test]

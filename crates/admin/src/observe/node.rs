@@ -10,7 +10,6 @@ use tanist_client::{Client, Value, fields, info_fields, items, text};
 use tanist_config::{Directive, ServerConfig};
 use tanist_observation::{ClusterInfo, ClusterState, Info, Map, MoveJob};
 use tanist_protocol::NodeStatus;
-use tanist_topology::recommended::{self, Setting};
 use tanist_types::HashSlot;
 
 use super::{Depth, Hellos, member};
@@ -168,7 +167,11 @@ impl NodeVisit {
         let reply = if depth >= Depth::Settings { self.ask(&request) } else { None };
         let reported = reply.map(|reply| fields(&reply)).filter(|pairs| !pairs.is_empty());
         self.node.is_config_hidden = reported.is_none();
-        let (info, mut config) = (&self.state.info, ServerConfig::default());
+        // Whatever a node does not show counts as off.
+        let (info, mut config) = (&self.state.info, ServerConfig::of_redis());
+        if info.process.is_tanist() {
+            config.rdb_version_check = ServerConfig::default().rdb_version_check;
+        }
         config.appendonly = info.has_aof;
         if info.quorum_size > Some(0) {
             config.quorum_commit = tanist_config::choice::QuorumCommit::Yes;
@@ -181,8 +184,6 @@ impl NodeVisit {
         // Other servers have further directives, which no rule reads.
         reported.iter().flatten().for_each(|(name, value)| _ = set_as_shown(&mut config, name, value));
         self.node.config = Arc::new(config);
-        let is_reported = |setting: &Setting| reported.iter().any(|all| all.contains_key(setting.name));
-        self.state.recommendable = recommended::OF_NODES.into_iter().filter(is_reported).collect();
     }
 
     fn read_clock(&mut self) {

@@ -143,16 +143,7 @@ impl Convergence {
             return Ok(vec![Step::Remove(planner.site(gone))]);
         }
         if survey.map.unassigned() > 0 {
-            // The description may have got quorum commit after the first start of a node.
-            for site in
-                nodes.iter().map(Named::site).filter(|_| wanted.quorum_commit && !survey.map.has_owners())
-            {
-                let is_primary = survey.map.node(&site.id).is_none_or(|node| node.primary.is_none());
-                if is_primary && self.account.connect(&site.address)?.setting("quorum-commit")? == "no" {
-                    return Ok(vec![Step::StartQuorumCommit(site.clone())]);
-                }
-            }
-            let plan = planner.create(names, &even_layout(count));
+            let plan = planner.create(names, &even_layout(count), wanted.quorum_commit);
             return plan.map(|plan| plan.steps).map_err(|why| match survey.disagreement() {
                 Some(advice) if survey.map.has_owners() => why.context(advice),
                 _ => why,
@@ -161,13 +152,13 @@ impl Convergence {
         if let Some(why) = survey.unrest() {
             bail!(why);
         }
-        let is_durable =
-            wanted.quorum_commit || survey.map.owners().any(|node| survey.has_quorum_commit(node));
-        let lacks_it = |node: &&Listed| node.primary.is_none() && !survey.has_quorum_commit(node);
+        let is_requested = wanted.quorum_commit == Some(true);
+        let is_durable = survey.map.owners().any(|node| survey.has_fixed_members(node));
+        let lacks_it = |node: &&Listed| node.primary.is_none() && !survey.has_fixed_members(node);
         // An operator who turns it off does so one shard after the other.
-        let may_convert = |node: &&Listed| wanted.quorum_commit || is_durable && node.slots.is_empty();
+        let may_convert = |node: &&Listed| is_requested || is_durable && node.slots.is_empty();
         if let Some(primary) = survey.map.nodes().iter().filter(lacks_it).find(may_convert) {
-            return Ok(vec![Step::StartQuorumCommit(planner.site(primary))]);
+            return Ok(vec![Step::SetQuorumCommit(planner.site(primary), true)]);
         }
         let mut meetings = Vec::new();
         for node in nodes {

@@ -1,14 +1,14 @@
 //! Plans a new cluster. The slots are assigned last, so no client writes to a shard that lacks its replicas.
 
-use std::collections::BTreeSet;
-
 use anyhow::{Result, bail, ensure};
 use tanist_advice::changes::succession::is_empty;
+use tanist_topology::yes_or_no;
 use tanist_types::{HashSlot, SlotSet};
 
 use super::placement::{Shard, Site, place, spread_better};
 use super::plan::{Named, Plan, Planner, meeting};
 use super::steps::Step;
+use crate::founding;
 
 /// Divides all slots into this many ranges as `redis-cli` does, so that the backups of its clusters fit. That sums in single precision.
 pub fn even_layout(shards: usize) -> Vec<SlotSet> {
@@ -20,8 +20,9 @@ pub fn even_layout(shards: usize) -> Vec<SlotSet> {
 }
 
 impl Planner<'_> {
-    /// Makes a cluster of these nodes that has a shard for each set of slots. A part of that may be done already.
-    pub(super) fn create(&self, names: &[String], layout: &[SlotSet]) -> Result<Plan> {
+    /// Makes a cluster of these nodes that has a shard for each set of slots. A part of that may be done already. `choice` is
+    /// that of `--quorum-commit`.
+    pub(super) fn create(&self, names: &[String], layout: &[SlotSet], choice: Option<bool>) -> Result<Plan> {
         let (mut plan, mut sites) = (Plan::default(), Vec::new());
         for node in self.find_all(names)? {
             sites.push(node.site().clone());
@@ -52,15 +53,16 @@ impl Planner<'_> {
         plan.add_replicas(&shards, &free);
         plan.steps.extend(assignment(&mut shards, layout));
         if !plan.steps.is_empty() {
-            self.require_new(&sites)?;
+            let changes = self.prepare_new(&sites, choice)?;
+            plan.steps.splice(..0, changes);
         }
         plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
         Ok(plan)
     }
 
-    /// Fails unless all nodes are empty, and all or none of them have quorum commit.
-    fn require_new(&self, sites: &[Site]) -> Result<()> {
-        let mut values = BTreeSet::new();
+    /// Fails unless all nodes are empty, and will have the same `quorum-commit`. Returns the steps that give them its value.
+    fn prepare_new(&self, sites: &[Site], choice: Option<bool>) -> Result<Vec<Step>> {
+        let (mut values, mut is_default) = (Vec::new(), sites.len() >= 3);
         for Site { address, .. } in sites {
             let mut node = self.cluster.account.connect(address)?;
             ensure!(node.status()?.is_some(), "{address} is no node of Tanist");
@@ -68,14 +70,23 @@ impl Planner<'_> {
                 is_empty(&node.describe()?),
                 "{address} has keys. The nodes of a new cluster must be empty"
             );
-            values.insert(node.setting("quorum-commit")?);
-            ensure!(
-                values.len() == 1,
-                "{address} must have the same value of quorum-commit as {}",
-                sites[0].address
-            );
+            is_default &= founding::is_default_for(&mut node)?;
+            values.push(yes_or_no(&node.setting("quorum-commit")?));
         }
-        Ok(())
+        // A replica has the value of its primary, and a shard with slots has clients.
+        let is_free = |site: &Site| self.survey.map.node(&site.id).is_none_or(|node| node.primary.is_none());
+        let wanted = choice.or(is_default.then_some(true)).filter(|_| !self.survey.map.has_owners());
+        let differs = |(_, value): &(&Site, &Option<bool>)| **value != wanted.or(values[0]);
+        let mut others = sites.iter().zip(&values).filter(differs).map(|(site, _)| site);
+        let Some(is_on) = wanted else {
+            return others.next().map_or(Ok(Vec::new()), |other| {
+                bail!("{} must have the same value of quorum-commit as {}", other.address, sites[0].address)
+            });
+        };
+        Ok(others
+            .filter(|site| is_free(site))
+            .map(|site| Step::SetQuorumCommit(site.clone(), is_on))
+            .collect())
     }
 }
 

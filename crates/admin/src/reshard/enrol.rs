@@ -20,7 +20,7 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
     let survey = worker.cluster.survey_same()?;
     let plan = if survey.map.unassigned() > 0 {
         let shards = shards.context("these hosts have no complete cluster yet; --shards creates one")?;
-        creation(&mut worker, names, &even_layout(shards.into()))?
+        creation(&mut worker, names, &even_layout(shards.into()), None)?
     } else {
         // Counted with the former nodes, so that reinstalled hosts take their places instead of forming new shards.
         let replicas = survey.map.usual_replicas().map(|count| count.max(1));

@@ -73,6 +73,8 @@ enum Change {
         #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u8).range(..=50))]
         replicas: u8,
         #[command(flatten)]
+        quorum_commit: crate::environment::QuorumOption,
+        #[command(flatten)]
         run: Run,
     },
     Migrate(Migrate),
@@ -186,11 +188,16 @@ impl Reshard {
     /// Makes the plan and carries it out. Returns `false` if the operator has declined it.
     pub fn execute(&self, directories: &dyn Directories) -> Result<bool> {
         match &self.change {
-            Change::Create { nodes, replicas, run } => {
+            Change::Create { nodes, replicas, quorum_commit, run } => {
                 let (mut worker, size) =
                     (run.worker_at(Addresses::of(&nodes[0]))?, usize::from(*replicas) + 1);
                 ensure!(nodes.len() >= size, "a shard needs {size} nodes. Name more, or lower --replicas");
-                let plan = creation(&mut worker, nodes, &create::even_layout(nodes.len() / size))?;
+                let plan = creation(
+                    &mut worker,
+                    nodes,
+                    &create::even_layout(nodes.len() / size),
+                    quorum_commit.choice,
+                )?;
                 run.offer(&plan, worker)
             }
             Change::Migrate(migrate) => migrate.execute(),
@@ -282,10 +289,19 @@ fn parse_slots(text: &str) -> Result<Box<SlotSet>> {
 }
 
 /// Plans a cluster of these nodes, and directs the worker to it.
-fn creation(worker: &mut Worker, nodes: &[String], layout: &[SlotSet]) -> Result<Plan> {
+fn creation(
+    worker: &mut Worker,
+    nodes: &[String],
+    layout: &[SlotSet],
+    quorum_commit: Option<bool>,
+) -> Result<Plan> {
     worker.cluster = converge::find_cluster(nodes, &worker.cluster.account)?;
     let survey = worker.cluster.survey_same()?;
-    Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY }.create(nodes, layout)
+    Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY }.create(
+        nodes,
+        layout,
+        quorum_commit,
+    )
 }
 
 fn show(plan: &Plan) -> Result<()> {

@@ -38,8 +38,8 @@ pub(super) enum Step {
     Detach(Site),
     /// The shards of a new cluster take their slots.
     Assign(Vec<Shard>),
-    /// A primary turns on quorum commit.
-    StartQuorumCommit(Site),
+    /// A primary turns quorum commit on or off.
+    SetQuorumCommit(Site, bool),
     /// Slots pass between the shards of two nodes. `amount` describes them.
     Move { from: Site, to: Site, slots: SlotSet, amount: String },
     /// A replica becomes the primary of its shard.
@@ -55,7 +55,8 @@ impl fmt::Display for Step {
             Step::Replicate { node, of } => write!(f, "make {} a replica of {}", node.address, of.address),
             Step::Detach(node) => write!(f, "make the replica {} the primary of a new shard", node.address),
             Step::Assign(_) => write!(f, "assign the slots"),
-            Step::StartQuorumCommit(node) => write!(f, "start quorum commit on {}", node.address),
+            Step::SetQuorumCommit(node, true) => write!(f, "start quorum commit on {}", node.address),
+            Step::SetQuorumCommit(node, false) => write!(f, "turn quorum commit off on {}", node.address),
             Step::Move { from, to, amount, .. } => {
                 write!(f, "move {amount} from {} to {}", from.address, to.address)
             }
@@ -176,8 +177,15 @@ impl Worker {
                 self.await_role(node, |own| own.primary.is_none())
             }
             Step::Assign(shards) => self.assign(shards),
-            Step::StartQuorumCommit(node) => {
-                self.send_to(&node.id, &node.address, &["CONFIG", "SET", "quorum-commit", "yes"])
+            Step::SetQuorumCommit(node, is_on) => {
+                self.send_to(
+                    &node.id,
+                    &node.address,
+                    &["CONFIG", "SET", "quorum-commit", if *is_on { "yes" } else { "no" }],
+                )?;
+                // The file of a container is read-only, and its entry point adds the lines.
+                _ = crate::founding::complete_and_save(&mut self.connect(&node.address)?);
+                Ok(())
             }
             Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),
             Step::Promote(node) => {

@@ -180,7 +180,10 @@ impl MemberFile {
 
     /// Returns the directives of a server, and the lines of those that Tanist does not have. Their text may be a password.
     pub(super) fn load(&self, program: Program) -> Result<(Loaded, Vec<String>), String> {
-        let (mut loaded, mut unknown, mut has_saves) = (Loaded::default(), Vec::new(), false);
+        let config =
+            if program == Program::Tanist { ServerConfig::default() } else { ServerConfig::of_redis() };
+        let (mut loaded, mut unknown, mut has_saves) =
+            (Loaded { config, ..Loaded::default() }, Vec::new(), false);
         for (position, line) in self.statements.iter().enumerate().filter(|(_, line)| line.name != "sentinel")
         {
             let is_late = self.late_saves.contains(&position);
@@ -210,18 +213,27 @@ impl MemberFile {
                 Err(error) => return Err(format!("{}: {error}", self.path)),
             }
         }
-        if program != Program::Tanist && !loaded.seen.contains_key("rdb-version-check") {
-            loaded.config.rdb_version_check = tanist_config::choice::RdbVersionCheck::Strict;
-        }
+        loaded.config.complete();
         Ok((loaded, unknown))
     }
 
     /// Returns the sentinel with this file; `None` if it does not monitor the group.
     pub(super) fn sentinel(&self, member: Member, group: &str, loaded: &Loaded) -> Option<Sentinel> {
-        // A sentinel is protected only if its file says so.
-        let is_protected = loaded.config.protected_mode && loaded.seen.contains_key("protected-mode");
+        let has_line = |setting: &str| {
+            self.sentinel_lines()
+                .any(|words| words[0] == setting && words.get(1).is_some_and(|name| name == group))
+        };
+        // Without that directive, only a sentinel of Tanist requires the password of its nodes.
+        let is_protected = match loaded.seen.contains_key("protected-mode") {
+            true => loaded.config.protected_mode,
+            false => member.is_tanist() && has_line("auth-pass"),
+        };
+        let has_default_heartbeats = member.is_tanist() && !has_line("down-after-milliseconds");
         let is_open = !is_protected && listens_widely(&loaded.config) && lacks_password(&loaded.config);
         let mut sentinel = Sentinel { member, is_open, ..Sentinel::default() };
+        if has_default_heartbeats {
+            sentinel.watch.set("silent-after-milliseconds", &tanist_config::SILENT_AFTER_MS.to_string());
+        }
         let ServerConfig { requirepass, aclfile, lists, .. } = &loaded.config;
         let has_only_one = !requirepass.is_empty() && aclfile.is_empty() && lists.users.is_empty();
         sentinel.own_password = has_only_one.then(|| requirepass.clone());

@@ -17,8 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tanist_config::ServerConfig;
-use tanist_config::choice::QuorumCommit;
-use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
+use tanist_config::choice::{AppendFsync, Choice, MaxmemoryPolicy, QuorumCommit, ReplicaReads};
 use tanist_observation::{Absence, Cause, Info};
 use tanist_protocol::report::FailoverInfo;
 use tanist_protocol::{NodeStatus, is_full_list};
@@ -382,6 +381,20 @@ impl Node {
     pub(crate) fn is_spare(&self) -> bool {
         self.sync_problem == Some(SyncProblem::Outsider)
             && self.info().and_then(|info| info.quorum_size).is_some_and(is_full_list)
+    }
+
+    /// Returns what its reads return as a replica, which is never `auto`.
+    #[must_use]
+    pub fn replica_reads(&self) -> ReplicaReads {
+        let reported =
+            self.info().map(|info| info.replica_reads.as_deref().and_then(ReplicaReads::from_word));
+        match (self.config.replica_reads, reported) {
+            (ReplicaReads::Auto, Some(reported)) => reported.unwrap_or(ReplicaReads::Local),
+            (ReplicaReads::Auto, None) if !self.has_quorum_commit() => ReplicaReads::Local,
+            (ReplicaReads::Auto, None) if self.config.accepts_stale_reads() => ReplicaReads::Committed,
+            (ReplicaReads::Auto, None) => ReplicaReads::Linearizable,
+            (chosen, _) => chosen,
+        }
     }
 
     /// Whether it has `quorum-commit yes`, or `auto` with a list of members.

@@ -8,7 +8,6 @@ use tanist_config::Loaded;
 use tanist_observation::{ClusterState, Info, Monitored, SentinelInfo};
 use tanist_protocol::{GroupMatch, NodeRole, NodeStatus, SyncRefusal};
 use tanist_topology::Endpoint;
-use tanist_topology::recommended::Setting;
 
 use crate::units::Bytes;
 
@@ -29,8 +28,6 @@ pub struct NodeState {
     pub refusal: Option<WriteRefusal>,
     /// For the users that the sentinels report, the commands of a failover that they may not run.
     pub denied_commands: BTreeMap<String, Vec<&'static str>>,
-    /// The recommended directives that its version has.
-    pub recommendable: Vec<Setting>,
     /// The lines of `ACL LIST`. They have hashes of passwords, so they are only compared.
     pub users: Option<Vec<String>>,
     /// The duration of the slowest command in `SLOWLOG`.

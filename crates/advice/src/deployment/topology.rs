@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
+use tanist_config::choice::{AppendFsync, QuorumCommit};
 use tanist_config::{IncludeReader, Loaded, ServerConfig};
 use tanist_topology::hosts::canonical;
+use tanist_topology::quorum_commit::lacks_syncs;
 use tanist_topology::{Endpoint, Kind, Topology, majority};
 
 use super::{
@@ -51,14 +52,12 @@ impl Deployment {
             zone: config.availability_zone.clone(),
             ..Member::default()
         };
-        let heartbeat = topology.directives.silent_after_default().unwrap_or(0);
         let mut configs: BTreeMap<Vec<&str>, (Arc<ServerConfig>, Loaded)> = BTreeMap::new();
         for (index, at) in topology.nodes.iter().enumerate() {
             let lines = text(Kind::Node, index);
             if !configs.contains_key(&lines) {
                 let loaded = parse(&lines)?.load(Program::Tanist)?.0;
-                configs
-                    .insert(lines.clone(), (Arc::new(as_in_container(&loaded, topology, heartbeat)), loaded));
+                configs.insert(lines.clone(), (Arc::new(as_in_container(&loaded, topology)), loaded));
             }
             let (config, shard) = (configs[&lines].0.clone(), index % shards.max(1));
             let why = contradiction(&configs[&lines].1, at, topology);
@@ -95,7 +94,6 @@ impl Deployment {
             let mut sentinel = file
                 .sentinel(member(at, &loaded.config), name, &loaded)
                 .ok_or("the group has an invalid name")?;
-            sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
             let is_local = !listens_widely(&loaded.config) && !is_loopback(&at.host);
             sentinel.obstacle = is_local.then_some("listen only on their own hosts");
             let why = contradiction(&loaded, at, topology);
@@ -111,8 +109,8 @@ impl Deployment {
         }
         all.gaps.extend(gaps);
         if shards == 0
-            && !topology.quorum_commit
-            && all.nodes.iter().any(|node| node.config.quorum_commit.is_required())
+            && topology.quorum_commit != Some(true)
+            && configs.values().any(|(_, loaded)| loaded.config.quorum_commit.is_required())
         {
             all.gaps.push("Who starts quorum commit. Containers do so only if `quorum-commit yes` is a line of its own; with the directive alone, they serve no data until an operator founds the group.".to_owned());
         }
@@ -137,7 +135,7 @@ fn contradiction(loaded: &Loaded, at: &Endpoint, topology: &Topology) -> Option<
     if loaded.declares_primary() {
         return Some("its replicaof no one contradicts the topology, which assigns the roles");
     }
-    if topology.quorum_commit
+    if topology.quorum_commit == Some(true)
         && config.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config"))
     {
         return Some("its rename-command of CONFIG keeps a container from starting quorum commit");
@@ -147,21 +145,20 @@ fn contradiction(loaded: &Loaded, at: &Endpoint, topology: &Topology) -> Option<
 }
 
 /// Adds the directives that the entry point of a container gives a node.
-fn as_in_container(
-    Loaded { config, seen, .. }: &Loaded,
-    topology: &Topology,
-    heartbeat_ms: u64,
-) -> ServerConfig {
-    let mut config = config.clone();
-    if topology.quorum_commit && !seen.contains_key("quorum-commit") {
-        config.quorum_commit = tanist_config::choice::QuorumCommit::Yes;
+fn as_in_container(loaded: &Loaded, topology: &Topology) -> ServerConfig {
+    let mut config = loaded.config.clone();
+    if topology.fixes_members(&config) && lacks_syncs(&config) {
+        config.appendfsync = AppendFsync::Always;
     }
-    if topology.quorum_commit && !seen.contains_key("appendfsync") {
-        config.appendfsync = tanist_config::choice::AppendFsync::Always;
+    if !config.is_chosen("quorum-commit") {
+        config.quorum_commit = match topology.quorum_commit {
+            Some(false) => QuorumCommit::No,
+            _ if topology.fixes_members(&config) => QuorumCommit::Yes,
+            _ => config.quorum_commit,
+        };
     }
     if config.masterauth.is_empty() {
         config.masterauth = config.requirepass.clone();
     }
-    config.cluster_silent_after = config.cluster_silent_after.max(heartbeat_ms as u32);
     config
 }

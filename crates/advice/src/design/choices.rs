@@ -237,7 +237,7 @@ impl Choices {
         }
         let (shards, quorum_commit) = (
             if self.shards > 1 { self.shards as u16 } else { 0 },
-            self.replication == Replication::QuorumCommit,
+            Some(self.replication == Replication::QuorumCommit),
         );
         Topology { name: DEFAULT_NAME.to_owned(), shards, nodes, sentinels, directives, quorum_commit }
     }

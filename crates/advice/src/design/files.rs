@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use tanist_text::words::quote_if_needed;
-use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority, recommended};
+use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority};
 
 use super::choices::BUSY_TIMEOUT;
 use super::{BACKUP_DAYS, Design, Persistence, Replication};
@@ -200,7 +200,7 @@ impl Design {
                  echo 'An election can interrupt the reply. The status shows whether the group has started.'\n",
                 first.host, first.port
             );
-            let founding = if topology.quorum_commit { founding.as_str() } else { "" };
+            let founding = if topology.quorum_commit == Some(true) { founding.as_str() } else { "" };
             let goal = if self.choices.replicas == 0 { " --agree" } else { "" };
             format!("{founding}tanist status --wait 60{goal} --sentinel {}", address(&topology.sentinels[0]))
         };
@@ -281,9 +281,6 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
             config.announce(&at.host, None);
         }
     }
-    if kind == Kind::Node {
-        config.recommend(&recommended::OF_NODES);
-    }
     match kind {
         Kind::Node if topology.shards > 0 => config.cluster_mode(&at.host, false),
         Kind::Node if index > 0 => config.announce(&at.host, None).follow(first),
@@ -294,8 +291,8 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
             .announce(&at.host, None)
             .monitor(first, majority(topology.sentinels.len())),
     };
-    if kind == Kind::Node && topology.quorum_commit {
-        config.set("quorum-commit", "yes");
+    if kind == Kind::Node {
+        topology.quorum_commit_lines().into_iter().for_each(|line| _ = config.line(line));
     }
     config.node_password(password).directives(&topology.directives, index + 1);
     config

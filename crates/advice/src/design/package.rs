@@ -66,9 +66,11 @@ impl Design {
         if choices.shards > 1 {
             _ = write!(arguments, " --shards {}", choices.shards);
         }
-        if choices.replication == Replication::QuorumCommit {
-            arguments += " --quorum-commit";
-        }
+        arguments += if choices.replication == Replication::QuorumCommit {
+            " --quorum-commit"
+        } else {
+            " --quorum-commit=no"
+        };
         let surplus = match hosts.len() > choices.nodes() {
             true => {
                 "The command runs a node beside each sentinel, so the group gets one more replica than the design needs. "

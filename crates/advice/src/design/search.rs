@@ -14,7 +14,7 @@ use crate::rules::{Finding, Rule, Severity};
 use crate::units::{counted, parse_time, time};
 
 /// The usual silence after which a host counts as lost, and the shortest one that ordinary pauses do not reach.
-const SILENCE: Duration = Duration::from_millis(tanist_topology::recommended::SILENT_AFTER_MS);
+const SILENCE: Duration = Duration::from_millis(tanist_config::SILENT_AFTER_MS as u64);
 const MIN_SILENCE: Duration = Duration::from_millis(100);
 /// Number of zones that survive the loss of one.
 const ZONES: usize = 3;

@@ -541,10 +541,13 @@ impl<'a> Scene<'_, 'a> {
             may_win && node.is_last_resort(self.case.deployment)
         };
         if let Some(stale) = self.nodes.iter().find(is_stale) {
-            let why = format!(
-                "{} returns first, and is promoted without the writes of the others",
-                stale.member.name
-            );
+            let name = &stale.member.name;
+            let why = match self.has_quorum_commit() && !stale.member.is_up() {
+                true => format!(
+                    "{name} is down and no member; if it has never seen quorum commit, it can be promoted with old data"
+                ),
+                false => format!("{name} returns first, and is promoted without the writes of the others"),
+            };
             loss = worse(loss, (Loss::Unlimited, why));
         }
         let unfit = self.unfit_successor(running().copied());

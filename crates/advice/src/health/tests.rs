@@ -643,10 +643,11 @@ fn differences_between_nodes_are_warnings() {
         (g.nodes[1].member.program, info(g, 1).skipped_commands) = (Program::Redis, Some(2));
     });
     assert!(skipped.starts_with("10.0.0.2:6379 has skipped commands"), "{skipped}");
-    let stored = warnings(["a", "a"], |g| set(g, 1, "appendonly", "yes"));
+    let stored = warnings(["a", "a"], |g| set(g, 0, "appendonly", "no"));
     assert!(stored.starts_with("10.0.0.1:6379: appendonly is 'no', but 'yes' on a replica"), "{stored}");
     let settings = warnings(["a", "a"], |g| {
         for (name, here, there) in [
+            ("appendonly", "no", "no"),
             ("appendfsync", "always", "no"),
             ("notify-keyspace-events", "xE", "Ex"),
             ("port", "1", "2"),

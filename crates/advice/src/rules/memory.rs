@@ -3,8 +3,6 @@
 use tanist_config::PercentOrBytes;
 use tanist_config::choice::MaxmemoryPolicy;
 
-use tanist_topology::recommended::COMPATIBLE_INFO;
-
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
@@ -49,23 +47,7 @@ pub(super) const RULES: &[Rule] = &[
         "Use `SCAN`, end `MONITOR`, and pass values to scripts as arguments.",
         "operate/security.md#limit-what-clients-can-do",
     ]).seen_in(Source::Members),
-    Rule::new("info-misleads-tools", misleading_info, [
-        "Tools for Redis misread some additions to `INFO`: redis_exporter reports no keys, and a probe that searches for `role` finds two lines.",
-        "Set `compatible-info yes`.",
-        "operate/monitoring.md#tools-for-redis",
-    ]).seen_in(Source::Members),
 ];
-
-fn misleading_info(case: &Case<'_>, found: &mut Found) {
-    for (node, _) in case.running().filter(|(_, state)| state.info.lacks_compatible_info) {
-        let evidence = "its `INFO` has fields that tools for Redis can misread";
-        let fix = match node.setting(COMPATIBLE_INFO.name) == "no" {
-            true => Fix::text("If your scripts do not need those fields, set `compatible-info yes`."),
-            false => Fix::set(COMPATIBLE_INFO.name, COMPATIBLE_INFO.value),
-        };
-        found.at(node, Note, evidence, fix);
-    }
-}
 
 /// Returns a running node's part of a host with this many nodes, or the memory of its container if that is less.
 fn available(state: &NodeState, nodes: usize) -> Option<Bytes> {

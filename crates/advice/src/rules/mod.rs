@@ -8,7 +8,6 @@ mod group;
 mod logins;
 mod loss;
 mod memory;
-mod recommended;
 mod rehearsal;
 pub mod repair;
 mod replication;
@@ -28,7 +27,7 @@ pub(crate) use memory::MAX_HOST_SHARE;
 pub(crate) use rehearsal::rehearse;
 
 /// The rules by topic, in the order of the manual.
-pub const TOPICS: [(&str, &[Rule]); 11] = [
+pub const TOPICS: [(&str, &[Rule]); 10] = [
     ("Requirements", requirements::RULES),
     ("Loss of data", loss::RULES),
     ("The state of a group", group::RULES),
@@ -39,7 +38,6 @@ pub const TOPICS: [(&str, &[Rule]); 11] = [
     ("Memory and hosts", memory::RULES),
     ("Security", security::RULES),
     ("Clusters", cluster::RULES),
-    ("Groups from Redis, Valkey or an earlier release", recommended::RULES),
 ];
 
 /// One kind of mistake.

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use tanist_config::REPLICATED;
-use tanist_topology::recommended::{OF_GROUP, OF_NODES};
 
 use super::rehearsal::Outcome;
 use super::{Change, Finding, Fix, Found, Rule, Scope, Severity, loss};
@@ -17,7 +16,7 @@ use crate::{Capacity, Requirements};
 /// The directive that only an explicit request changes, because a group without its majority then serves nothing.
 pub const QUORUM_COMMIT: &str = "quorum-commit";
 
-/// The settings that may be changed besides the recommended and the replicated ones.
+/// The settings that may be changed besides the replicated ones.
 const SAFE: [&str; 6] = [
     "aof-load-truncated",
     "cluster-silent-after",
@@ -82,7 +81,7 @@ pub fn plan(deployment: &Deployment, needs: &Requirements, wants_quorum: bool) -
     if let Some(start) = wants_quorum.then(|| quorum_commit(&case)).transpose()?.flatten() {
         let (next, changes) =
             present.complete(&start, &case).map_err(|why| format!("quorum commit cannot start. {why}"))?;
-        if let Some(other) = changes.iter().find(|change| change.name != QUORUM_COMMIT && !change.is_safe()) {
+        if let Some(other) = changes.iter().skip(start.changes.len()).find(|change| !change.is_safe()) {
             return Err(format!("quorum commit needs {} {}. Set that first", other.name, other.value));
         }
         repair.add(&start, &changes, &present.deployment)?;
@@ -154,14 +153,26 @@ fn quorum_commit(case: &Case<'_>) -> Result<Option<Finding>, String> {
         ));
     }
     let mut found = Found { rule: &loss::RULES[0], running: None, all: Vec::new() };
-    for primary in case.configured().filter(|node| node.is_primary && !node.knows_quorum_commit()) {
+    for primary in
+        case.configured().filter(|node| node.is_primary && !node.config.quorum_commit.is_required())
+    {
         let fix = match loss::start_of_quorum_commit(case) {
             Fix::Text(obstacle) => return Err(format!("quorum commit cannot start. {obstacle}")),
+            _ if case.configured().any(lacks_syncs) => {
+                Fix::everywhere(String::new(), &[("appendfsync", "always"), (QUORUM_COMMIT, "yes")])
+            }
             fix => fix,
         };
         found.at(primary, Severity::Note, "a failover can lose acknowledged writes", fix);
     }
     Ok(found.all.pop())
+}
+
+/// See [`tanist_topology::quorum_commit::SYNC_ALWAYS`].
+fn lacks_syncs(node: &Node) -> bool {
+    node.config.appendonly
+        && !node.syncs_each_write()
+        && node.info().is_some_and(|info| info.leaves_unchosen("appendfsync"))
 }
 
 fn topic(finding: &Finding) -> (String, Vec<String>) {
@@ -174,10 +185,9 @@ fn is_safe(changes: &[Change]) -> bool {
 
 impl Change {
     fn is_safe(&self) -> bool {
-        let is_recommended = OF_NODES.iter().any(|it| (it.name, it.value) == (self.name, &self.value));
         // A replica gets the value of its primary. With another policy, it could evict keys after its promotion.
         let is_copied = REPLICATED.contains(&self.name) && self.name != "maxmemory-policy";
-        is_recommended || is_copied || SAFE.contains(&self.name)
+        is_copied || SAFE.contains(&self.name)
     }
 
     /// Returns the members that get it, or why it would not survive their restart.
@@ -204,7 +214,7 @@ impl Change {
             }
         }
         let names = |nodes: &[&Node]| nodes.iter().map(|node| node.member.name.clone()).collect();
-        if self.name == QUORUM_COMMIT || OF_GROUP.iter().any(|setting| setting.name == self.name) {
+        if self.name == QUORUM_COMMIT {
             nodes.sort_by_key(|node| (node.shard, !node.is_primary));
             return Ok(Route::Log(nodes.chunk_by(|a, b| a.shard == b.shard).map(names).collect()));
         }

@@ -122,7 +122,7 @@ fn outdated_reads(case: &Case<'_>, found: &mut Found) {
         let can_confirm = shard.iter().all(|node| node.member.is_tanist() && !is_unconfirmed(node));
         for node in shard {
             let reads = node.info().and_then(|info| info.local_reads).filter(|_| !node.is_primary);
-            let (severity, evidence) = match (node.config.replica_reads, reads) {
+            let (severity, evidence) = match (node.replica_reads(), reads) {
                 (ReplicaReads::Local, _) if is_required => {
                     (Critical, "reads on a replica can return old values")
                 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tanist_config::SILENT_AFTER_MS;
 use tanist_observation::Cause;
-use tanist_topology::recommended::SILENT_AFTER_MS;
 use tanist_topology::{Endpoint, majority};
 
 use super::Severity::{Critical, Note, Warning};
@@ -511,12 +511,12 @@ fn detection(case: &Case<'_>, found: &mut Found) {
             (heartbeat_name, silence)
         };
         let is_too_long = budget.is_some_and(|budget| needed.saturating_add(FAILOVER) > budget);
-        let recommended = Duration::from_millis(SILENT_AFTER_MS);
-        // A design may do without heartbeats on purpose, but a running group usually lacks them because it is older.
+        let usual = Duration::from_millis(SILENT_AFTER_MS.into());
+        // A design may do without heartbeats on purpose, but a running group usually lacks them because its file sets a timeout.
         let lacks_heartbeats = has_heartbeats && silence.is_zero() && case.deployment.is_running;
-        if is_too_long || needed >= SLOW_DETECTION || lacks_heartbeats && timeout > recommended {
+        if is_too_long || needed >= SLOW_DETECTION || lacks_heartbeats && timeout > usual {
             let fix = match has_heartbeats {
-                true => fix(heartbeat_name, recommended),
+                true => fix(heartbeat_name, usual),
                 false => {
                     fix(name, budget.map_or(Duration::from_secs(5), |budget| (budget / 2).max(shortest)))
                 }

@@ -194,6 +194,11 @@ impl Survey {
         self.reading(primary).is_some_and(|reading| reading.quorum().is_some())
     }
 
+    /// Returns whether the shard of a primary has `quorum-commit yes`.
+    pub fn has_fixed_members(&self, primary: &Listed) -> bool {
+        self.reading(primary).and_then(|reading| reading.quorum()).is_some_and(|quorum| !quorum.is_auto)
+    }
+
     /// Returns the address of a node that has this id in its map. A stranded one may never hear of a change.
     pub fn listing(&self, id: &str) -> Option<&str> {
         let lists =

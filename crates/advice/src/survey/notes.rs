@@ -105,6 +105,8 @@ impl Survey {
         let failing = self.map.replicas(primary.cluster.map.own()?).filter(|node| node.is_failing).count();
         let connected = quorum.witnesses_connected.filter(|_| size == 2 && self.map.nodes().len() > size);
         match (quorum.trouble(), connected) {
+            // With `auto`, the last node of a shard is its only member, as if quorum commit had never begun.
+            _ if quorum.is_auto && size == 1 && quorum.members.len() == 1 => None,
             (trouble, _) if !trouble.is_empty() => Some(format!("reports that {trouble}")),
             // With `auto`, some replicas are not meant to count.
             _ if !quorum.is_auto && quorum.members.len() < members_among(size - failing) => {

@@ -154,6 +154,11 @@ impl Layout {
         }
     }
 
+    /// Returns the password with which a command can change members of this kind. A sentinel without one takes that of its nodes.
+    pub fn login_password(&self, kind: Kind) -> Option<&str> {
+        self.password(kind).or(self.password.as_deref())
+    }
+
     /// Sets the password for members of this kind.
     pub fn set_password(&mut self, kind: Kind, password: Option<String>) {
         match kind {
@@ -206,7 +211,7 @@ impl Layout {
 
     /// Connects to a member. `timeout` also applies to each reply.
     pub fn login_within(&self, member: &Member, timeout: Duration) -> io::Result<Client> {
-        Client::login(member.addr(), timeout, self.password(member.kind))
+        Client::login(member.addr(), timeout, self.login_password(member.kind))
     }
 
     /// The member that others report at `addr`.
@@ -250,7 +255,7 @@ impl Layout {
 
     /// Returns the `redis-cli` command to connect to a member.
     pub fn cli(&self, member: &Member) -> String {
-        let ask = if self.password(member.kind).is_some() { " --askpass" } else { "" };
+        let ask = if self.login_password(member.kind).is_some() { " --askpass" } else { "" };
         let tls = match self.authority() {
             Some(file) => format!(" --tls --cacert {}", for_shell(file.as_os_str())),
             None => String::new(),

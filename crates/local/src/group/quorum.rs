@@ -46,7 +46,7 @@ fn set(layout: &Layout, primary: SocketAddr, value: QuorumCommit, limit: Duratio
             }
             sleep(PAUSE);
         }
-        client.request(&["CONFIG", "REWRITE"])?;
+        tanist_admin::founding::complete_and_save(&mut client)?;
     }
     Ok(())
 }

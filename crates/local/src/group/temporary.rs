@@ -23,10 +23,10 @@ fn temporary_dir(purpose: &str) -> PathBuf {
     std::env::temp_dir().join(format!("tanist-{purpose}-{}-{me}-{:08x}", std::process::id(), unique()))
 }
 
-/// Describes a temporary group. Its nodes have no snapshots, so that a restarted one is empty, and the debug command,
-/// which is needed to compare their data. The directives of the topology can override that.
+/// Describes a temporary group. Its nodes have the debug command, which is needed to compare their data. The directives of the
+/// topology can override that.
 pub fn spec(purpose: &str, mut topology: Topology) -> GroupSpec {
-    topology.directives.node.splice(..0, ["save \"\"", "enable-debug-command yes"].map(str::to_owned));
+    topology.directives.node.insert(0, "enable-debug-command yes".to_owned());
     GroupSpec::new(temporary_dir(purpose), topology)
 }
 

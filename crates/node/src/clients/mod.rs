@@ -31,7 +31,7 @@ pub(crate) mod tracking;
 mod waiting;
 pub(crate) mod watch;
 
-use acl::{Denials, ReplicatedUsers, Users, UsersEntry};
+use acl::{Denials, Users};
 use blocking::Blocking;
 use buffers::Buffers;
 use changed_keys::ChangedKeys;
@@ -48,10 +48,6 @@ use watch::Watchers;
 pub(crate) struct Clients {
     pub(crate) sessions: Sessions,
     pub(crate) users: Users,
-    /// The changes of `users` that the log contains; `None` if it does not replicate users.
-    pub(crate) replicated_users: Option<ReplicatedUsers>,
-    /// The changes of users in the files of the start. They wait for its end, because some have been undone since.
-    pub(crate) loaded_users: Vec<UsersEntry>,
     pub(crate) denials: Denials,
     pub(crate) pubsub: Pubsub,
     /// Classes of keyspace events that are published (`notify-keyspace-events`).
@@ -88,8 +84,6 @@ impl Clients {
         Clients {
             sessions: Sessions::default(),
             users: Users::new(&config.requirepass),
-            replicated_users: config.replicate_users.then(ReplicatedUsers::default),
-            loaded_users: Vec::new(),
             denials: Denials::default(),
             pubsub: Pubsub::default(),
             events: config.notify_keyspace_events,

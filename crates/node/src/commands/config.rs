@@ -123,9 +123,8 @@ pub(crate) fn rewrite_file(ctx: &mut Ctx<'_>, whole: bool) -> Outcome {
     }
     let can_wait = !ctx.in_transaction;
     let config = ctx.node.config_with_users();
-    if config.aclfile.is_empty() {
-        ctx.node.keep_users();
-    }
+    let lines = ctx.node.rewritten_lines();
+    ctx.node.group_settings.rewrites.push_back(lines);
     ctx.outs.push(Output::RewriteConfig { session: can_wait.then_some(ctx.session.id), config, whole });
     if can_wait {
         ctx.session.waiting = Some(Waiting::Busy);
@@ -165,12 +164,13 @@ impl Node {
         self.stats.command_logs.trim(&self.config);
         self.configure_collections();
         self.repl.configure(&self.config, &mut self.log, now);
+        self.review_reads(outs);
         self.repl.replicas.close_outdated(outs);
         self.commit.leases.configure(&self.config);
         if ends_quorum {
             self.end_quorum_commit(tanist_recovery::members::Why::Requested, outs);
         }
-        // The end of the step logs `replicate-users` and the replicated directives.
+        // The end of the step logs the replicated directives.
         self.repl.mark_dirty();
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);
@@ -210,10 +210,14 @@ impl Node {
         result: Result<(), String>,
         outs: &mut Outputs,
     ) {
+        let lines = self.group_settings.rewrites.pop_front();
         let reply = match result {
             Ok(()) => {
                 outs.log(LogLevel::Notice, "CONFIG REWRITE has saved the current settings.");
-                self.note_saved_settings();
+                let has_users = self.config.aclfile.is_empty();
+                if let Some(lines) = lines {
+                    self.note_lines_written(lines, |subject| has_users || subject.user_name().is_none());
+                }
                 "+OK\r\n".to_owned()
             }
             Err(why) => {

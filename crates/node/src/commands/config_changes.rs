@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use std::time::Duration;
-use tanist_config::choice::{AppendFsync, QuorumCommit, ReplicaReads};
+use tanist_config::choice::{AppendFsync, QuorumCommit};
 use tanist_config::{CheckedSet, ServerConfig, SetError};
 use tanist_types::Now;
 
@@ -22,7 +22,8 @@ const DRAIN_TIME: Duration = Duration::from_secs(1);
 const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
 
 /// Directives that decide what a starting node does with its files.
-const START: [&str; 4] = ["appendonly", "dbfilename", "quorum-commit", "replicate-users"];
+const START: [&str; 5] =
+    ["appendonly", "dbfilename", "quorum-commit", "replicate-settings", "replicate-users"];
 
 impl Node {
     /// Whether a change must wait until the node has started.
@@ -69,12 +70,7 @@ impl Node {
         if self.ends_open_promises(&checked.config) {
             self.commit.close_held_sessions();
         }
-        if self.repl.guards_reads() && checked.config.replica_reads == ReplicaReads::Local {
-            self.commit.close_held_sessions();
-            self.repl.reads.end_requests();
-            outs.release_paused();
-        }
-        self.group_settings.note_command(&checked.directives, !self.is_replica());
+        self.note_setting_command(&checked.directives, &checked.config);
         self.configure(Box::new(checked.config), now, outs);
         if checked.directives.iter().any(|d| d.name == "quorum-commit") {
             self.begin_group(now, outs);

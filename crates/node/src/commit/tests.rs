@@ -26,7 +26,7 @@ fn at(guarantee: Guarantee, end: u64, up_to: u64) -> Positions {
 
 impl Bench {
     fn new() -> Bench {
-        let mut clients = Clients::new(&ServerConfig::default());
+        let mut clients = Clients::new(&ServerConfig::of_redis());
         let (session, user) = (clients.sessions.next_id(), clients.users.default().clone());
         let peer = Peer { addr: "a:1".into(), laddr: "b:2".into(), unix: false, local: true, fd: 8 };
         clients.sessions.insert(Session::new(session, peer, Now { mono: Mono::ZERO, wall_us: 0 }, user));

@@ -169,7 +169,6 @@ impl Node {
         if !applier.must_run(kind, args) {
             // Unlike other notes, this one can be part of a transaction.
             if let Some(note) = applier.note(kind, args) {
-                self.apply_users_entry(note, run.outs);
                 self.apply_note(note);
                 self.apply_ledger_entry(note, run.now, run.outs);
             }

@@ -21,6 +21,9 @@ const ANY_CHANGE: LogPos = LogPos(u64::MAX);
 /// How long a `TANIST PAUSE` that has not run yet holds writes, in case its sentinel disconnects.
 const EARLY_HOLD: Duration = Duration::from_secs(2);
 
+/// Libraries repeat a command after this code, or send it to another node.
+const NO_DATA_YET: Error = Error::fixed("LOADING This replica has not received the data of its primary yet");
+
 /// Result of the checks.
 pub(super) enum Verdict {
     Pass,
@@ -481,7 +484,9 @@ impl Node {
         } else if (self.is_loading() || self.repl.is_flushed_for_load()) && !traits.runs_loading() {
             Some(Error::LOADING)
         } else {
-            None
+            let lacks_data =
+                traits.uses_data() && self.repl.lacks_first_copy(&self.config) && self.data.total_keys() == 0;
+            lacks_data.then_some(NO_DATA_YET)
         }
     }
 

@@ -82,6 +82,7 @@ impl Node {
          current one. To give up that data instead, delete the data files and the .state file"
             ));
         }
+        let stored = self.repl.election.durable().facts();
         self.cluster = Some(Box::new(ClusterState {
             core,
             // Without the file it may turn out to be a standalone node, whose clients connect while it loads.
@@ -89,7 +90,7 @@ impl Node {
             bus_port,
             found: Found {
                 map: file.is_some(),
-                state: self.repl.keeps_state() && !self.repl.election.durable().facts().is_unused(),
+                state: stored.has_dependents() && !stored.is_unused(),
                 shard: self.has_state_of_shard(),
             },
             writing: SaveId::default(),

@@ -34,6 +34,18 @@ const UNSUPPORTED: Error = Error::fixed(
 const MAX_ATTEMPTS: u8 = 4;
 
 impl Node {
+    /// Lets the reads follow `replica-reads`, and with `auto` this node's part in quorum commit.
+    pub(crate) fn review_reads(&mut self, outs: &mut Outputs) {
+        self.repl.reads.has_had_primary |= self.repl.is_fresh_replica();
+        let required = self.repl.required_reads(&self.log, &self.config);
+        if self.repl.guards_reads() && required == ReplicaReads::Local {
+            self.commit.close_held_sessions();
+            self.repl.reads.end_requests();
+            outs.release_paused();
+        }
+        self.repl.settings.replica_reads = required;
+    }
+
     /// Decides about a command that has passed all other checks on such a replica.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn admit_on_replica(
@@ -67,7 +79,7 @@ impl Node {
         let is_linked =
             || self.repl.role.upstream().is_some_and(|up| up.link.is_streaming() && up.answers_reads());
         // A reply that waits for a commit cannot be replaced by an error any more.
-        let is_linearizable = self.config.replica_reads == ReplicaReads::Linearizable;
+        let is_linearizable = self.repl.settings.replica_reads == ReplicaReads::Linearizable;
         let must_ask = is_linearizable || change > reads.committed() && (!is_linked() || reads.is_overdue());
         if must_ask {
             session.read.get_or_insert(ReadTicket { request: reads.next_number(), attempts: 0 });
@@ -150,8 +162,8 @@ impl Node {
         self.repl.reads.tick(self.scripting.is_suspended(), now.mono);
         let timeout = Duration::from_millis(self.config.replica_read_timeout.into());
         // Clients that read from their caches would not notice that no invalidation arrives any more.
-        let guards_caches =
-            self.config.replica_reads == ReplicaReads::Linearizable && self.clients.tracking.is_watching();
+        let guards_caches = self.repl.settings.replica_reads == ReplicaReads::Linearizable
+            && self.clients.tracking.is_watching();
         if guards_caches {
             self.repl.reads.probe(timeout / 2, now.mono);
         }

@@ -135,6 +135,14 @@ impl Node {
         }
     }
 
+    /// The same after a full resync. A copy without a list does not show that an operator has turned quorum commit off.
+    pub(crate) fn adopt_setting_of_copy(&mut self) {
+        if self.config.quorum_commit.is_required() {
+            self.adopt_setting(QuorumCommit::Auto);
+        }
+        self.adopt_group_setting();
+    }
+
     fn adopt_setting(&mut self, setting: QuorumCommit) {
         self.config.quorum_commit = setting;
         self.repl.settings.quorum_commit = setting;

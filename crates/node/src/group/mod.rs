@@ -1,7 +1,7 @@
 //! This node in its group: what each step of replication means for the other components.
 //!
 //! - `members`: the members of a group with quorum commit; `next_members`: their next list; `removals`: those that operators have removed;
-//!   `settings`: the directives that the log carries.
+//!   `settings`: the directives and users that the log carries; `setting_files`: their lines in the files.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
 //!   `observers`: serving observers; `readers`: confirming the reads of replicas.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
@@ -22,6 +22,7 @@ mod removals;
 mod replicas;
 mod scripts;
 mod set_aside;
+mod setting_files;
 mod settings;
 mod stall;
 mod sync;
@@ -107,9 +108,9 @@ impl Node {
         if self.repl.replicas.links.has_observers() && self.pings_replicas() {
             self.repl.log_nodes(&mut self.log);
         }
+        self.review_reads(outs);
         self.tend_waiting_clients(now, outs);
         self.end_forming();
-        self.tend_users(outs);
         self.tend_settings(now, outs);
         if self.repl.election.has_waiters() {
             let granted = self.repl.election.granted_now();
@@ -266,6 +267,7 @@ impl Node {
     pub(crate) fn replication_deadline(&self) -> Mono {
         let links = self.repl.replicas.deadline(self.pings_replicas(), self.delays_snapshot_for_replicas());
         let next = self.repl.deadline(&self.log).min(links);
+        let next = self.repl.replicas.versions.deadline().map_or(next, |at| at.min(next));
         let upstream = self.repl.role.upstream().filter(|_| self.may_connect());
         upstream.map_or(next, |up| next.min(up.deadline()))
     }

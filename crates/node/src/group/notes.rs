@@ -16,7 +16,7 @@ impl Node {
         }
         self.apply_script_note(note);
         self.apply_removals_note(note);
-        self.group_settings.apply(note);
+        self.apply_settings_note(note);
         self.proxied.records.apply(note, self.log.end());
         self.proxied.subscribers.apply(note, &mut self.clients.pubsub);
     }
@@ -52,7 +52,7 @@ impl Node {
             .chain(proxied)
             .chain(self.proxied.subscribers.notes())
             .chain(self.removals_note())
-            .chain(self.group_settings.note())
+            .chain(self.group_settings.logged.note())
             .collect()
     }
 
@@ -61,7 +61,7 @@ impl Node {
     pub(crate) fn load_notes(&mut self, notes: &[Vec<u8>]) {
         self.proxied.subscribers.clear(&mut self.clients.pubsub);
         (self.scripting.scripts.replicated, self.proxied.records) = Default::default();
-        self.group_settings.clear();
+        self.group_settings.logged.clear_note();
         notes.iter().for_each(|note| self.apply_note(note));
     }
 }

@@ -239,7 +239,6 @@ impl Node {
         }
         up.continue_stream(self.clients.sessions.next_id(), self.log.selected_db(), now);
         self.repl.copy.note_current();
-        self.adopt_users_setting();
         outs.log(LogLevel::Notice, "PRIMARY <-> REPLICA sync: partial resync accepted");
     }
 }

@@ -43,6 +43,10 @@ impl Node {
                 self.stats.sync_partial_err += u64::from(reason.is_some());
                 let reason = reason.map_or(String::new(), |r| format!(", because {}", r.cause()));
                 outs.log(LogLevel::Notice, format!("Replica {name} gets a full resync{reason}"));
+                let (replicas, id) = (&mut self.repl.replicas, LinkId(session.id.0));
+                if let Some(link) = replicas.links.get(id) {
+                    replicas.versions.send((id, link), &session.user, &self.config, now.mono, outs);
+                }
             }
         }
         self.serve_replicas(now, outs);
@@ -106,7 +110,13 @@ impl Node {
     /// PA1: determines the replicas that the writes depend on, and bounds the memory for the others.
     fn review_needs(&mut self, now: Now, outs: &mut Outputs) {
         if !self.repl.commits_by_quorum(&self.log) {
-            return self.repl.replicas.links.set_needs(|_| Need::Needed);
+            self.repl.replicas.links.set_needs(|_| Need::Needed);
+            // The default of that limit can exceed the memory of a small node.
+            if self.config.maxmemory > 0 && !self.config.is_chosen("client-output-buffer-limit") {
+                let extent = (self.log.end(), self.memory_users().maintained().counted());
+                self.repl.replicas.limit_lag(&self.config, extent, now.mono, outs);
+            }
+            return;
         }
         let (copies, min_replicas) = (self.copies(), self.config.min_replicas_to_write as usize);
         let straggler = |node| self.repl.replicas.stragglers.need(node, now.mono);
@@ -213,6 +223,24 @@ impl Node {
         let is_small =
             || replicas.links.next_difference().is_some_and(|link| replicas.differences.is_small(link));
         self.snapshot_running() && (self.is_data_incomplete() || !is_small())
+            || replicas.versions.deadline().is_some()
+    }
+
+    /// Handles bytes from a replica that was asked for its version; `None` if the connection has ended.
+    pub(crate) fn version_replied(
+        &mut self,
+        number: u64,
+        bytes: Option<&[u8]>,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        let replicas = &mut self.repl.replicas;
+        match bytes.map(|bytes| replicas.versions.receive(number, bytes, outs)) {
+            Some(Some((link, version))) => replicas.links.note_redis_version(link, version),
+            Some(None) => {}
+            None => replicas.versions.forget(number),
+        }
+        self.serve_replicas(now, outs);
     }
 
     /// Begins the snapshot that is due. For a difference, this is called until its keys are found.

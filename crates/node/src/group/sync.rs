@@ -175,6 +175,10 @@ impl Node {
             None => outs.push(Output::Discard(self.data.replace(loaded.data))),
         }
         self.load_ledger(&loaded.slots, now, outs);
+        if self.repl.election.standing().is_blank() && !up.copies_back() {
+            // A script has given this node its users before its first primary.
+            self.forget_settings(|_| true);
+        }
         self.load_notes(&loaded.notes);
         self.end_reads_of_log();
         self.clients.mark_all_watchers();
@@ -193,14 +197,14 @@ impl Node {
         // A former replica may lack the members, and then the state file has the later list.
         let stays_bound = up.copies_back() && self.repl.latest_members(&self.log).is_some();
         if self.log.has_members() || had_members && !stays_bound {
-            self.adopt_group_setting();
+            self.adopt_setting_of_copy();
         }
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
         // The data of a group is exact by definition, and asking for it again would never end.
         if !self.log.has_members() {
             self.repl.election.note_source(loaded.consistency);
         }
-        self.sync_users(loaded.users.as_deref(), outs);
+        self.load_snapshot_users(loaded.users.as_deref());
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.author = Author::Other;
         self.repl.copy.loaded_end = LogPos::ZERO;

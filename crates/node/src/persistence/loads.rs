@@ -88,7 +88,7 @@ impl Node {
             outs.push(Output::Log(LogLevel::Warning, text));
         }
         self.replace_libraries(&functions, outs).map_err(LoadError::Functions)?;
-        self.load_snapshot_users(users.as_deref(), outs);
+        self.load_snapshot_users(users.as_deref());
         outs.push(Output::Discard(self.data.replace(data)));
         self.load_ledger(&slots, now, outs);
         self.load_notes(&notes);
@@ -157,8 +157,8 @@ impl Node {
             self.replace_libraries(&base.functions, outs)
                 .map_err(|why| FileError::Snapshot(LoadError::Functions(why)))?;
             outs.push(Output::Discard(self.data.replace(base.data)));
-            self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
             if load.is_start() {
+                self.load_snapshot_users(base.users.as_deref());
                 self.load_ledger(&base.slots, now, outs);
                 self.load_notes(&base.notes);
                 self.repl.election.note_source(base.consistency);

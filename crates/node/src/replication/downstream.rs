@@ -2,6 +2,7 @@
 
 use super::differences::{Difference, Differences};
 use super::read_requests::ReadRequests;
+use super::redis_versions::VersionRequests;
 use super::resync_limit::{ResyncLimit, reserve};
 use super::stragglers::Stragglers;
 use super::throttle::Throttle;
@@ -42,6 +43,7 @@ pub(crate) struct Downstream {
     pub(crate) resync_limit: ResyncLimit,
     pub(crate) stragglers: Stragglers,
     pub(crate) differences: Differences,
+    pub(crate) versions: VersionRequests,
     read_requests: ReadRequests,
     /// Bytes in flight for each link: passed to the shell, and not reported as written.
     pub(super) credits: BTreeMap<LinkId, Credit>,
@@ -98,6 +100,7 @@ impl Downstream {
             resync_limit: ResyncLimit::default(),
             stragglers: Stragglers::default(),
             differences: Differences::default(),
+            versions: VersionRequests::default(),
             read_requests: ReadRequests::default(),
             credits: BTreeMap::new(),
             producing: None,
@@ -277,6 +280,7 @@ impl Downstream {
     /// Performs due actions for the links of replicas: pings, if they are wanted, keepalives and timeouts.
     pub(crate) fn tend_links(&mut self, log: &mut Log, pings: bool, now: Now, outs: &mut Outputs) {
         self.differences.retain(&self.links);
+        self.versions.time_out(now.mono, outs);
         if self.read_requests.deadline() <= now.mono {
             self.send_again();
         }
@@ -326,10 +330,10 @@ impl Downstream {
         };
         if needs.stream_extras
             && needs.of_redis.is_none()
-            && replicas.snapshot_readers().any(|info| info.is_redis())
+            && replicas.snapshot_readers().any(|info| info.is_redis() && info.redis_version.is_none())
         {
-            let text = "A replica of Redis gets the streams without their idempotent producers and released entries. If all such \
-                replicas run Redis 8.6 or 8.8, set 'repl-redis-version' and give it another full resync.";
+            let text = "A replica of Redis has not reported its version, so it gets the streams without their idempotent producers \
+                and released entries. If it runs Redis 8.6 or later, set 'repl-redis-version' and give it another full resync.";
             outs.log(LogLevel::Warning, text);
         }
         let version = match replicas.snapshot_dialect(needs) {

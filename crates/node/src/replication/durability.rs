@@ -6,7 +6,6 @@ use super::Repl;
 use crate::commit::Copies;
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_config::choice::AppendFsync;
 use tanist_replication::LogEnd;
 use tanist_types::{LogPos, Now};
 
@@ -50,10 +49,8 @@ impl Repl {
     /// Follows the settings and the progress of the append-only file. If the file is turned on at run time, entries count
     /// from memory until it is complete.
     pub(crate) fn track_durability(&mut self, log: &Log, config: &ServerConfig, now: Now) {
-        let syncs_all = config.appendonly
-            && config.appendfsync == AppendFsync::Always
-            && !config.no_appendfsync_on_rewrite;
-        self.copy.counts_synced = syncs_all && (self.copy.counts_synced || log.file.durable().is_some());
+        self.copy.counts_synced =
+            config.syncs_each_write() && (self.copy.counts_synced || log.file.durable().is_some());
         if log.file.place.has_moved() {
             return self.election.stop_relying_on_disk();
         }

@@ -45,6 +45,7 @@ mod pops;
 mod preconditions;
 mod read_requests;
 mod reads;
+mod redis_versions;
 mod report;
 mod restore;
 mod resync_limit;
@@ -73,6 +74,7 @@ pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use partners::partner_at;
 pub(crate) use pops::takes_job;
 pub(crate) use reads::Reads;
+pub(crate) use redis_versions::is_version_request;
 pub(crate) use role::{Hold, Newcomer, Primary, Recovering, Replica, Role};
 pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
@@ -141,13 +143,16 @@ pub(crate) struct Settings {
     pub(crate) quorum_commit: QuorumCommit,
     /// Its `is_declared` is the value of the start or of `CONFIG SET`, and not one that the node has adopted from its group.
     pub(crate) candidacy: Candidacy,
-    replica_reads: ReplicaReads,
+    /// The value in effect, which is never `auto`.
+    pub(crate) replica_reads: ReplicaReads,
     /// `cluster-enabled`
     is_in_cluster: bool,
     /// `appendfsync always`
     pub(crate) syncs_always: bool,
     /// The append-only file can stay without a sync for any time: `appendfsync no`, or `no-appendfsync-on-rewrite yes`.
     pub(crate) skips_syncs: bool,
+    /// It has an append-only file without having asked for one.
+    has_default_file: bool,
     pub(crate) no_one: NoOneLine,
     /// The address in `replicaof` at the start, while this node is a standby.
     pub(crate) standby_of: Option<Address>,
@@ -249,10 +254,11 @@ impl Repl {
             settings: Settings {
                 quorum_commit: config.quorum_commit,
                 candidacy: departure::configured_candidacy(config),
-                replica_reads: config.replica_reads,
+                replica_reads: reads::before_review(config),
                 is_in_cluster: config.cluster_enabled,
                 syncs_always: config.appendfsync == AppendFsync::Always,
                 skips_syncs: skips_syncs(config),
+                has_default_file: config.has_default_file(),
                 no_one: NoOneLine::Absent,
                 standby_of: standby::configured_address(config),
                 has_outdated_directives: false,
@@ -281,7 +287,6 @@ impl Repl {
             is_declared: self.settings.candidacy.is_declared,
             ..departure::configured_candidacy(config)
         };
-        self.settings.replica_reads = config.replica_reads;
         self.settings.syncs_always = config.appendfsync == AppendFsync::Always;
         self.settings.skips_syncs = skips_syncs(config);
         self.mark_dirty();

@@ -20,10 +20,8 @@ impl Repl {
         if up.source == Source::Any {
             up.source = Source::Group;
         }
-        if self.last_seen.has_tanist_sentinel || self.election.durable().contacts.followed.is_some() {
-            let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
-            self.election.note_followed(primary.map(|state| state.node));
-        }
+        let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
+        self.election.note_followed(primary.map(|state| state.node));
     }
 
     /// The last members that this node has seen, if it is one of several.
@@ -40,6 +38,7 @@ impl Repl {
             source,
             is_standby: self.is_standby(),
             is_in_shard: self.stored_shard().is_some(),
+            is_watched: self.last_seen.has_tanist_sentinel || stored.group.is_some(),
             identity: stored.log.identity,
             standing: self.election.standing(),
             commit_point: self.commit_point(log),
@@ -135,6 +134,7 @@ impl Repl {
             is_replica_empty: position.is_some_and(|(_, pos)| pos == LogPos::ZERO),
             lacks_commit_point: replica.commit_point.and_then(|point| log.lineage.contains(point, log.end()))
                 == Some(false),
+            is_cache: !self.settings.candidacy.has_files,
         }
     }
 

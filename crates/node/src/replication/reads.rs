@@ -6,7 +6,9 @@
 
 use super::{Repl, Upstream};
 use crate::clients::session::SessionId;
+use crate::log::Log;
 use std::time::Duration;
+use tanist_config::ServerConfig;
 use tanist_config::choice::ReplicaReads;
 use tanist_replication::{ReadNotice, ReadNumber, ReadRequest};
 use tanist_types::{LogPos, Mono, UnixMs};
@@ -37,6 +39,8 @@ pub(crate) struct Reads {
     pub(crate) is_in_turn: bool,
     /// Number of the reads of keys that this node has served as a replica with `replica-reads local`.
     pub(crate) local: u64,
+    /// This process has been in sync with a primary.
+    pub(crate) has_had_primary: bool,
 }
 
 /// The state of the last request.
@@ -166,7 +170,42 @@ impl Upstream {
     }
 }
 
+/// Returns how a node reads until it has had the first look at its group.
+pub(super) fn before_review(config: &ServerConfig) -> ReplicaReads {
+    if config.replica_reads == ReplicaReads::Auto { ReplicaReads::Local } else { config.replica_reads }
+}
+
 impl Repl {
+    /// Returns what reads on this node must return as a replica, which is never `auto`.
+    pub(crate) fn required_reads(&self, log: &Log, config: &ServerConfig) -> ReplicaReads {
+        if config.replica_reads != ReplicaReads::Auto {
+            return config.replica_reads;
+        }
+        // A standby receives only committed writes.
+        let Some(members) = self.latest_members(log).filter(|_| !self.is_standby()) else {
+            return ReplicaReads::Local;
+        };
+        let is_member = members.contains(self.election.durable().node);
+        match self.role.upstream() {
+            // Only a primary reports its commits.
+            Some(up) if up.link.is_streaming() && !up.answers_reads() && !is_member => ReplicaReads::Local,
+            Some(up) if !up.link.is_streaming() && !is_member && self.reads.has_had_primary => {
+                self.settings.replica_reads
+            }
+            _ if is_member && !config.accepts_stale_reads() => ReplicaReads::Linearizable,
+            _ => ReplicaReads::Committed,
+        }
+    }
+
+    /// Returns whether this replica has never had the data of its primary, and so would reply that no key exists.
+    pub(crate) fn lacks_first_copy(&self, config: &ServerConfig) -> bool {
+        let is_guarded = match config.replica_reads {
+            ReplicaReads::Auto => !config.accepts_stale_reads(),
+            chosen => chosen != ReplicaReads::Local,
+        };
+        is_guarded && self.is_replica() && !self.reads.has_had_primary && !self.is_fresh_replica()
+    }
+
     /// Whether this node is a replica that reveals only committed data.
     #[inline]
     pub(crate) fn guards_reads(&self) -> bool {

@@ -149,8 +149,8 @@ impl Repl {
         if self.election.has_unlogged_changes() {
             line("tanist_own_changes", &1);
         }
-        if config.replica_reads != ReplicaReads::Local {
-            line("tanist_replica_reads", &config.replica_reads.word());
+        if self.settings.replica_reads != ReplicaReads::Local {
+            line("tanist_replica_reads", &self.settings.replica_reads.word());
         } else if self.reads.local > 0 {
             line("tanist_local_reads", &self.reads.local);
         }

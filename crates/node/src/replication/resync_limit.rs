@@ -54,7 +54,7 @@ impl ResyncLimit {
 }
 
 impl Downstream {
-    /// PA3: disconnects the dispensable replicas that hold more of the log before `committed` than a full resync may. `counted`
+    /// PA3: disconnects the dispensable or stopped replicas that hold more of the log before `committed` than a full resync may. `counted`
     /// is the memory that counts for `maxmemory`.
     pub(crate) fn limit_lag(
         &mut self,
@@ -66,7 +66,7 @@ impl Downstream {
         let Some(reserve) = reserve(config) else { return };
         let max_lag =
             (reserve + config.maxmemory.saturating_sub(counted)).saturating_add(config.repl_backlog_size);
-        for link in self.links.left_behind(committed, max_lag) {
+        for link in self.links.left_behind(committed, max_lag, now) {
             self.drop_straggler(link, Fault::Lag, now, outs);
         }
     }

@@ -46,9 +46,14 @@ impl StateFile {
 }
 
 impl Repl {
-    /// Returns whether this node has a state file or needs one.
+    /// Returns whether this node has a state file or needs one. Even a standalone node needs one to notice an edit of a user
+    /// that a command has changed, or a backup beside its default append-only file.
     pub(crate) fn keeps_state(&self) -> bool {
-        self.state_file.exists || self.election.durable().has_dependents()
+        let stored = self.election.durable();
+        self.state_file.exists
+            || self.settings.has_default_file
+            || stored.has_dependents()
+            || !stored.settings.is_empty()
     }
 
     /// Returns whether a state must still be written.
@@ -56,7 +61,7 @@ impl Repl {
         self.keeps_state() && (self.state_file.writing.is_some() || self.election.needs_write())
     }
 
-    /// Writes the state file if that is due. A standalone node needs none.
+    /// Writes the state file if that is due.
     pub(crate) fn write_state_if_due(&mut self, log: &Log, now: Now, outs: &mut Outputs) {
         let needs_file = self.keeps_state() || self.election.is_prepared();
         if needs_file

@@ -193,7 +193,6 @@ impl Node {
         if self.log.has_members() {
             self.adopt_group_setting();
         }
-        self.adopt_users_setting();
         self.config.replicaof = None;
         outs.log(LogLevel::Notice, format!("This node is now the primary (epoch {epoch})"));
     }

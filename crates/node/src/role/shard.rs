@@ -202,7 +202,8 @@ impl Node {
             self.save_after_flush(now, outs);
             self.discard_data(now, outs);
         }
-        self.keep_users();
+        // The users must outlast a resync from another shard that does not mention them.
+        self.forget_settings(|_| true);
         self.log.lineage.set_members(None);
         self.log.lineage.limit_epochs(Epoch::ZERO);
         self.repl.copy.freshness.withhold();

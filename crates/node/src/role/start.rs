@@ -2,14 +2,14 @@
 
 use super::NewRole;
 use super::shard::OldData;
+use crate::group_settings::Source as SettingSource;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Membership, NoOneLine, Repl, Source};
-use std::time::Duration;
 use tanist_config::choice::QuorumCommit;
 use tanist_recovery::Reason;
 use tanist_recovery::start::{
-    Config, Declaration, Facts, Repair, Role, StoredShard, check_restore, may_start, start,
+    Config, Declaration, Facts, Files, Repair, Role, StoredShard, check_restore, may_start, start,
 };
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
@@ -52,7 +52,8 @@ impl Node {
     /// The text for the log, if the node must not start.
     pub fn check_before_loading(&self) -> Result<(), String> {
         let stored = self.repl.election.durable().facts();
-        may_start(self.repl.keeps_state().then_some(&stored), &self.config_at_start()).map_err(sentences)
+        may_start(Some(&stored).filter(|stored| stored.has_dependents()), &self.config_at_start())
+            .map_err(sentences)
     }
 
     /// Checks the loaded files before [`Node::start_replication`].
@@ -67,13 +68,21 @@ impl Node {
     /// Makes the repairs and takes the role that the start decides. Called once, after the data is loaded.
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
-        self.start_users(outs);
         self.repl.election.set_standby(self.repl.is_standby());
         if self.repl.settings.has_outdated_directives {
             outs.log(LogLevel::Warning, PROMOTED_STANDBY);
         }
         self.repl.drop_ended_members(&mut self.log, &self.config, &mut self.rng);
         let start = start(self.facts_of_start());
+        let source = match start.role {
+            Role::Restore | Role::ServeBackup => SettingSource::Backup,
+            Role::Standalone | Role::LeadShard if start.files == Files::Replaced => SettingSource::Backup,
+            Role::Standalone | Role::LeadShard if self.repl.election.durable().log.identity.is_none() => {
+                SettingSource::Alone
+            }
+            _ => SettingSource::Past,
+        };
+        self.take_loaded_settings(source, now, outs);
         self.repl.end_loading(&start, &self.log, &self.config);
         if !self.is_declared_primary() {
             self.repl.election.note_declaration(Declaration::Unused);
@@ -128,6 +137,8 @@ impl Node {
             has_quorum_commit: self.config.quorum_commit.is_required(),
             is_auto: self.config.quorum_commit == QuorumCommit::Auto,
             never_times_out: self.config.primary_resume_timeout == 0,
+            has_chosen_timeout: self.config.is_chosen("primary-resume-timeout"),
+            syncs_each_write: self.config.syncs_each_write(),
         }
     }
 
@@ -195,12 +206,10 @@ impl Node {
                 self.quit_shard(OldData::Kept, now, outs);
             }
             Role::DeleteCopy => self.quit_shard(OldData::Deleted, now, outs),
-            Role::Search { configured, may_time_out } => {
-                let timeout =
-                    may_time_out.then(|| Duration::from_secs(self.config.primary_resume_timeout.into()));
+            Role::Search { configured, patience } => {
                 self.repl.election.forget_primary();
                 self.take_role(outs);
-                self.repl.begin_search(configured, timeout, &self.log, now);
+                self.repl.begin_search(configured, patience, &self.config, &self.log, now);
                 self.search_role(now, outs);
             }
         }

@@ -384,7 +384,7 @@ fn acl_dryrun_reports_without_running() {
 #[test]
 fn acl_load_with_an_error_changes_no_user() {
     let (mut w, c) =
-        World::with(ServerConfig { aclfile: "users.acl".into(), ..ServerConfig::default() }).with_client();
+        World::with(ServerConfig { aclfile: "users.acl".into(), ..ServerConfig::of_redis() }).with_client();
     w.replies(c, "ACL LOAD");
     assert!(matches!(w.outs.drain().next(), Some(Output::ReadUsers { session }) if session == c));
     let bad = b"user a on\nusr\nuser a on\nuser b +nope what\nuser c (+get\n".to_vec();
@@ -497,7 +497,7 @@ fn invalid_user_in_config_file_prevents_startup() {
 #[test]
 fn slowlog_redacts_passwords_in_acl_rules() {
     let (mut w, c) =
-        World::with(ServerConfig { slowlog_log_slower_than: 0, ..ServerConfig::default() }).with_client();
+        World::with(ServerConfig { slowlog_log_slower_than: 0, ..ServerConfig::of_redis() }).with_client();
     w.run(c, "ACL SETUSER t >secret");
     assert!(w.run(c, "SLOWLOG GET 1").contains("[ACL SETUSER (redacted) (redacted)]"));
 }

@@ -19,7 +19,7 @@ impl World {
 }
 
 fn with_output_limit(limits: &[&str]) -> World {
-    let mut config = ServerConfig::default();
+    let mut config = ServerConfig::of_redis();
     config.set("client-output-buffer-limit", limits).expect("a directive");
     World::with(config)
 }

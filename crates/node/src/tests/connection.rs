@@ -30,7 +30,7 @@ fn select_separates_keys_of_databases() {
 #[test]
 fn commands_need_auth_if_password_is_set() {
     let (mut w, c) =
-        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() }).with_client();
+        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::of_redis() }).with_client();
     assert_eq!(w.run(c, "GET k"), "-NOAUTH Authentication required.");
     assert!(w.run(c, "HELLO 3").starts_with("-NOAUTH HELLO must be called"));
     assert!(w.run(c, "AUTH wrong").starts_with("-WRONGPASS"));
@@ -47,7 +47,7 @@ fn commands_need_auth_if_password_is_set() {
 #[test]
 fn unknown_command_before_auth_returns_noauth() {
     let (mut w, c) =
-        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() }).with_client();
+        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::of_redis() }).with_client();
     for line in ["GET", "NOSUCH", "CONFIG", "CONFIG NOSUCH", "CONFIG SET x", "WATCH"] {
         assert_eq!(w.run(c, line), "-NOAUTH Authentication required.", "{line}");
     }
@@ -128,7 +128,7 @@ fn quit_replies_closes_and_drops_later_commands() {
 
 #[test]
 fn protected_mode_and_maxclients_reject_connections() {
-    let mut w = World::with(ServerConfig { maxclients: 1, ..ServerConfig::default() });
+    let mut w = World::with(ServerConfig { maxclients: 1, ..ServerConfig::of_redis() });
     let remote = Peer { addr: "192.0.2.1:5".into(), ..Peer::default() };
     assert!(w.node.connect(w.now, remote).is_err_and(|e| e.starts_with("-DENIED")));
     w.connect();

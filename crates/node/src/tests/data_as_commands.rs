@@ -36,7 +36,7 @@ fn rebuild_from(commands: &[u8], w: &World, config: ServerConfig) -> World {
 }
 
 fn config() -> ServerConfig {
-    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
+    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::of_redis() };
     config.set("enable-debug-command", &["yes"]).expect("a directive");
     config
 }

@@ -26,7 +26,7 @@ impl Shell {
             save: Vec::new(),
             appendonly: true,
             appendfsync,
-            ..ServerConfig::default()
+            ..ServerConfig::of_redis()
         });
         w.node.log.backlog.activate();
         w.node.log.file.pretend_complete();

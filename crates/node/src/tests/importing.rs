@@ -6,7 +6,7 @@ use super::*;
 /// of `h` have expired.
 fn importing() -> (World, SessionId, SessionId) {
     let (mut w, [source, other]) =
-        World::with(ServerConfig { import_mode: true, ..ServerConfig::default() }).with_clients();
+        World::with(ServerConfig { import_mode: true, ..ServerConfig::of_redis() }).with_clients();
     assert_eq!(w.run(source, "CLIENT IMPORT-SOURCE ON"), "OK");
     for line in ["SET old 1 PX 10", "SET new 2", "HSET h f 1 g 2", "HPEXPIRE h 10 FIELDS 1 f"] {
         w.replies(source, line);

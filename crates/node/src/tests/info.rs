@@ -43,7 +43,7 @@ fn codes_of_scripts_do_not_displace_those_of_the_node() {
 #[test]
 fn settings_and_paths_add_no_line() {
     let text = "a\r\nrole:slave";
-    let mut w = World::with(ServerConfig { availability_zone: text.into(), ..ServerConfig::default() });
+    let mut w = World::with(ServerConfig { availability_zone: text.into(), ..ServerConfig::of_redis() });
     w.node.host.config_file = text.into();
     w.node.host.listeners = vec![text.into()];
     for name in ["availability_zone", "config_file", "listener0"] {
@@ -109,25 +109,17 @@ fn load_figures_grow_with_commands_and_events() {
 }
 
 #[test]
-fn compatible_info_follows_the_name_of_the_program_unless_it_is_set() {
-    let cases = [
-        ("auto", "/opt/redis-8/tanist-server", false),
-        ("auto", "/usr/bin/redis-server", true),
-        ("auto", "valkey-server", true),
-        ("yes", "tanist", true),
-        ("no", "redis-server", false),
-    ];
-    for (value, program, is_on) in cases {
-        let (mut w, c) = World::configured(&[("compatible-info", value)]).with_client();
-        w.node.set_program(program);
+fn info_is_compatible_unless_that_is_turned_off() {
+    for (directives, expected) in [
+        (&[("compatible-info", "yes")], (1, 4)),
+        (&[("compatible-info", "auto")], (1, 4)),
+        (&[("compatible-info", "no")], (2, 5)),
+    ] {
+        let (mut w, c) = World::configured(directives).with_client();
         w.run(c, "SET k v");
         let text = w.run(c, "INFO");
         let parts = super::field(&text, "db0").expect("a database").split(',').count();
-        assert_eq!(
-            (text.matches("role").count(), parts),
-            if is_on { (1, 4) } else { (2, 5) },
-            "{value} {program}"
-        );
+        assert_eq!((text.matches("role").count(), parts), expected, "{directives:?}");
     }
 }
 

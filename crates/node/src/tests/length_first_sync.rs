@@ -21,8 +21,9 @@ const VALUE: usize = 10_000;
 
 impl LengthFirstSync {
     fn new() -> LengthFirstSync {
-        let (mut w, c) = World::with(ServerConfig { repl_diskless_sync_delay: 0, ..ServerConfig::default() })
-            .with_client();
+        let (mut w, c) =
+            World::with(ServerConfig { repl_diskless_sync_delay: 0, ..ServerConfig::of_redis() })
+                .with_client();
         for i in 0..KEYS {
             w.run(c, &format!("SET k{i} {}", "v".repeat(VALUE)));
         }

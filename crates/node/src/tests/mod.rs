@@ -118,19 +118,21 @@ pub(crate) struct World {
 impl World {
     /// Without save points.
     pub(crate) fn new() -> World {
-        World::with(ServerConfig { save: Vec::new(), ..ServerConfig::default() })
+        World::with(ServerConfig { save: Vec::new(), ..ServerConfig::of_redis() })
     }
 
     /// With the default configuration and these directives.
     pub(crate) fn configured(directives: &[(&str, &str)]) -> World {
-        let mut config = ServerConfig::default();
+        let mut config = ServerConfig::of_redis();
         for (name, value) in directives {
             config.set(name, &[*value]).expect("a directive");
         }
         World::with(config)
     }
 
-    pub(crate) fn with(config: ServerConfig) -> World {
+    /// `INFO` has all fields, unless the configuration has `compatible-info`.
+    pub(crate) fn with(mut config: ServerConfig) -> World {
+        config.compatible_info &= config.is_chosen("compatible-info");
         let now = Now { mono: Mono::from_millis(1000), wall_us: 1_700_000_000_000_000 };
         let mut rng = Rng::from_seed(1);
         let identity =

@@ -198,7 +198,7 @@ fn sorted(reply: &str) -> String {
 }
 
 fn config() -> ServerConfig {
-    let mut config = ServerConfig::default();
+    let mut config = ServerConfig::of_redis();
     for (directive, value) in [
         ("hash-max-listpack-entries", "8"),
         ("set-max-listpack-entries", "8"),

@@ -6,7 +6,7 @@ use crate::table::CommandTable;
 #[test]
 fn replica_uses_sync_if_psync_is_unknown() {
     let mut c = Group::new(2);
-    let mut config = ServerConfig::default();
+    let mut config = ServerConfig::of_redis();
     config.lists.renames.push(tanist_config::Rename {
         old: "psync".into(),
         new: String::new(),

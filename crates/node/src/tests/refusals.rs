@@ -71,7 +71,7 @@ impl Tester {
     fn new() -> Tester {
         let save = vec![SavePoint { seconds: 3600, changes: 1_000_000 }];
         let (world, [own, other]) =
-            World::with(ServerConfig { save, ..ServerConfig::default() }).with_clients();
+            World::with(ServerConfig { save, ..ServerConfig::of_redis() }).with_clients();
         let mut tester = Tester { world, own, other };
         assert_eq!(tester.run(&["FUNCTION".into(), "LOAD".into(), library()]), "ok");
         tester.world.node.saving.last_ok = false;

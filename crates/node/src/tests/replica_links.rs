@@ -4,7 +4,7 @@ use super::*;
 
 pub(super) fn primary(limit: &[&str]) -> World {
     let mut config =
-        ServerConfig { save: Vec::new(), repl_diskless_sync_delay: 0, ..ServerConfig::default() };
+        ServerConfig { save: Vec::new(), repl_diskless_sync_delay: 0, ..ServerConfig::of_redis() };
     if !limit.is_empty() {
         config.set("client-output-buffer-limit", limit).expect("a directive");
     }
@@ -31,6 +31,7 @@ impl World {
                         let written = Input::Persisted { id, result: Ok(()) };
                         self.step(written);
                     }
+                    Output::Exchange { number, .. } => self.step(Input::ExchangeRefused { number }),
                     _ => {}
                 }
             }
@@ -193,5 +194,23 @@ fn connected_replica_stays_stored_while_others_come_and_go() {
         let passing = w.replica_with(&format!("listening-port {port}"));
         w.step(Input::Closed(passing));
         assert!(is_stored(&w), "{port}");
+    }
+}
+
+#[test]
+fn replica_of_redis_gets_the_snapshot_of_the_version_that_it_reports() {
+    for (version, format) in [("8.8.0", "REDIS0014"), ("7.2.4", "REDIS0011")] {
+        let (mut w, c) = primary(&[]).with_client();
+        w.run(c, "XADD stream IDMP producer id * f v");
+        let link = w.connect();
+        w.raw(link, &encode(&["REPLCONF listening-port 7001 capa eof capa psync2", "PSYNC ? -1"]));
+        let asked = w.outs.drain().find_map(|output| match output {
+            Output::Exchange { number, port: 7001, .. } => Some(number),
+            _ => None,
+        });
+        let bytes = encode(&[&format!("server redis version {version}")]);
+        w.step(Input::Exchanged { number: asked.expect("a request"), bytes });
+        let snapshot = String::from_utf8_lossy(&w.received_by(link)).into_owned();
+        assert!(snapshot.contains(format), "{version}: {snapshot}");
     }
 }

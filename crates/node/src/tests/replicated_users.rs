@@ -2,13 +2,6 @@
 
 use super::*;
 
-/// Returns a primary with `n - 1` replicas that replicates users.
-fn group(n: usize) -> Group {
-    let mut c = Group::replicated(n);
-    assert_eq!(c.run(0, "CONFIG SET replicate-users yes"), "OK");
-    c
-}
-
 fn logs_in(c: &mut Group, i: usize, login: &str) -> bool {
     c.run(i, &format!("AUTH {login}")) == "OK"
 }
@@ -25,8 +18,9 @@ fn configure(node: &mut Node, lines: &str) {
 }
 
 #[test]
-fn users_are_not_replicated_by_default() {
+fn users_stay_with_a_node_that_does_not_replicate_them() {
     let mut c = Group::replicated(2);
+    c.run(0, "CONFIG SET replicate-users no");
     let end = c.end(0);
     c.run(0, "ACL SETUSER app on >secret");
     assert!(!logs_in(&mut c, 1, "app secret") && c.end(0) == end);
@@ -34,7 +28,7 @@ fn users_are_not_replicated_by_default() {
 
 #[test]
 fn changes_reach_all_replicas_and_survive_a_promotion() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     c.members.push(Group::new(3).members.remove(2));
     c.follow(2, 1);
     c.members[0].world.record();
@@ -57,9 +51,10 @@ fn changes_reach_all_replicas_and_survive_a_promotion() {
 #[test]
 fn turning_it_on_sends_all_users_and_turning_it_off_keeps_them() {
     let mut c = Group::replicated(2);
+    c.run(0, "CONFIG SET replicate-users no");
     c.run(0, "ACL SETUSER app on >secret");
     c.run(1, "ACL SETUSER app on >other");
-    c.run(0, "CONFIG SET replicate-users yes");
+    [1, 0].into_iter().for_each(|i| _ = c.run(i, "CONFIG SET replicate-users yes"));
     assert!(is_on(&mut c, 1) && logs_in(&mut c, 1, "app secret") && !logs_in(&mut c, 1, "app other"));
     c.run(0, "CONFIG SET replicate-users no");
     c.run(0, "ACL DELUSER app");
@@ -67,17 +62,17 @@ fn turning_it_on_sends_all_users_and_turning_it_off_keeps_them() {
 }
 
 #[test]
-fn default_user_stays_with_each_node() {
-    let mut c = group(2);
-    let (admin, before) = (c.members[0].world.connect(), c.run(1, "ACL LIST"));
+fn password_of_default_reaches_the_replicas() {
+    let mut c = Group::replicated(2);
+    let admin = c.members[0].world.connect();
     c.members[0].world.run_all(admin, &["ACL SETUSER default -keys", "CONFIG SET requirepass new"]);
     c.run_until_idle();
-    assert_eq!(c.run(1, "ACL LIST"), before);
+    assert!(c.run(1, "PING").starts_with("-NOAUTH") && logs_in(&mut c, 1, "new"));
 }
 
 #[test]
 fn same_commands_can_be_sent_to_every_node() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     for line in ["ACL SETUSER app on >old", "ACL SETUSER app >new", "ACL SETUSER app <old +get (~b +set)"] {
         assert_eq!([0, 1].map(|i| c.run(i, line)), ["OK", "OK"], "{line}");
     }
@@ -91,7 +86,7 @@ fn same_commands_can_be_sent_to_every_node() {
 
 #[test]
 fn transaction_changes_users_together_with_its_data() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     let (w, lines) = (&mut c.members[0].world, ["MULTI", "SET a 1", "ACL SETUSER app on >secret", "EXEC"]);
     let id = w.connect();
     w.record();
@@ -104,7 +99,7 @@ fn transaction_changes_users_together_with_its_data() {
 
 #[test]
 fn acl_load_replaces_the_users_of_the_group_only_on_the_primary() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     c.run(0, "ACL SETUSER old on >secret");
     let load = |c: &mut Group, i: usize, file: &str| {
         let w = &mut c.members[i].world;
@@ -116,29 +111,25 @@ fn acl_load_replaces_the_users_of_the_group_only_on_the_primary() {
         assert_eq!(c.members[i].replies[&session], b"+OK\r\n");
     };
     load(&mut c, 0, "user app on >secret");
+    // The line of `old` is later than its deletion.
     load(&mut c, 1, "user old on >secret\nuser own on >secret");
-    assert_eq!([0, 1].map(|i| c.run(i, "ACL USERS")), ["[app default]", "[app default own]"]);
+    assert_eq!([0, 1].map(|i| c.run(i, "ACL USERS")), ["[app default]", "[app default old own]"]);
 }
 
 #[test]
-fn full_resync_replaces_the_replicated_users_and_the_setting() {
-    let mut c = Group::new(3);
-    c.run(1, "CONFIG SET replicate-users yes");
-    configure(&mut c.members[1].world.node, "user own on >file");
-    for line in ["ACL SETUSER own resetpass >changed", "ACL SETUSER other on"] {
-        c.run(1, line);
-    }
-    c.run(0, "CONFIG SET replicate-users yes");
+fn first_resync_adds_the_users_of_the_group_to_those_of_the_node() {
+    let mut c = Group::new(2);
+    c.run(1, "ACL SETUSER own on");
     c.run(0, "ACL SETUSER app on >secret");
     c.follow(1, 0);
-    assert!(c.run(1, "ACL USERS") == "[app default own]" && logs_in(&mut c, 1, "own file"));
-    c.follow(1, 2);
-    assert!(!is_on(&mut c, 1) && logs_in(&mut c, 1, "app secret"));
+    assert_eq!(c.run(1, "ACL USERS"), "[app default own]");
 }
 
 #[test]
-fn snapshot_overrides_only_the_configured_users_that_commands_have_changed() {
-    let mut c = group(2);
+fn restart_overrides_only_the_configured_users_that_commands_have_changed() {
+    const LINES: &str = "user changed on >file\nuser deleted on >file\nuser other on >file";
+    let mut c = Group::replicated(2);
+    configure(&mut c.members[1].world.node, LINES);
     for line in ["ACL SETUSER changed on >set", "ACL DELUSER deleted"] {
         c.run(0, line);
     }
@@ -147,7 +138,7 @@ fn snapshot_overrides_only_the_configured_users_that_commands_have_changed() {
     c.stop(1);
     let mut early = SessionId(0);
     c.start_with(1, 2, |node| {
-        configure(node, "user changed on >file\nuser deleted on >file\nuser other on >file");
+        configure(node, LINES);
         early = node.connect(World::new().now, Peer { local: true, ..Peer::default() }).expect("a session");
         node.log_in_certified(early, &["changed".into()]);
     });
@@ -157,12 +148,30 @@ fn snapshot_overrides_only_the_configured_users_that_commands_have_changed() {
     );
     let logins = ["changed set", "other file", "changed file", "deleted file"];
     assert_eq!(logins.map(|login| logs_in(&mut c, 1, login)), [true, true, false, false]);
-    assert!(is_on(&mut c, 1));
+}
+
+#[test]
+fn edited_or_removed_line_overrides_an_earlier_command() {
+    let mut c = Group::replicated(2);
+    configure(&mut c.members[1].world.node, "user edited on >file\nuser removed on >file");
+    for line in ["ACL SETUSER edited on >set", "ACL SETUSER removed on >set"] {
+        c.run(0, line);
+    }
+    c.advance_times(4, 500);
+    c.stop(1);
+    c.start_with(1, 2, |node| configure(node, "user edited on >later"));
+    c.advance_times(4, 500);
+    let logins = ["edited later", "edited set", "removed set"];
+    assert_eq!(logins.map(|login| logs_in(&mut c, 1, login)), [true, false, false]);
+    c.run(1, "REPLICAOF NO ONE");
+    c.advance_times(4, 500);
+    c.follow(0, 1);
+    assert_eq!(logins.map(|login| logs_in(&mut c, 0, login)), [true, false, false]);
 }
 
 #[test]
 fn change_waits_while_writes_are_paused() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     c.run(0, "CLIENT PAUSE 1000 WRITE");
     assert_eq!(c.run(0, "ACL SETUSER app on"), "(none)");
     assert_eq!(c.run(0, "ACL SETUSER default +get"), "OK");
@@ -171,7 +180,7 @@ fn change_waits_while_writes_are_paused() {
 #[test]
 fn reply_waits_for_the_commit_and_needs_no_majority_to_take_effect() {
     let mut c = Group::new(3);
-    c.run(0, "CONFIG SET quorum-commit yes replicate-users yes");
+    c.run(0, "CONFIG SET quorum-commit yes");
     (1..3).for_each(|i| c.follow(i, 0));
     c.advance_ms(100);
     for (pause, line, reply) in
@@ -192,7 +201,7 @@ fn reply_waits_for_the_commit_and_needs_no_majority_to_take_effect() {
 
 #[test]
 fn change_is_redirected_after_a_switchover() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     let redirected = c.members[0].world.connect();
     c.members[0].world.run(redirected, "CLIENT CAPA redirect");
     assert_eq!(c.run(0, "FAILOVER"), "OK");
@@ -208,7 +217,7 @@ fn change_is_redirected_after_a_switchover() {
 #[test]
 fn restarted_primary_refuses_changes_until_it_has_a_role() {
     let mut c = Group::new(3);
-    c.run(0, "CONFIG SET quorum-commit yes replicate-users yes");
+    c.run(0, "CONFIG SET quorum-commit yes");
     (1..3).for_each(|i| c.follow(i, 0));
     c.advance_ms(100);
     c.run(0, "SAVE");
@@ -221,54 +230,13 @@ fn restarted_primary_refuses_changes_until_it_has_a_role() {
 
 #[test]
 fn change_between_turning_it_off_and_on_in_one_batch_is_replicated() {
-    let mut c = group(2);
+    let mut c = Group::replicated(2);
     c.run(0, "ACL SETUSER app on >secret");
     let id = c.members[0].world.connect();
     let batch = "CONFIG SET replicate-users no\r\nACL DELUSER app\r\nCONFIG SET replicate-users yes\r\n";
     c.members[0].world.raw(id, batch.as_bytes());
     c.run_until_idle();
     assert!(!logs_in(&mut c, 1, "app secret"));
-}
-
-#[test]
-fn replica_takes_the_setting_of_its_group_when_it_reconnects_or_is_promoted() {
-    let mut c = group(2);
-    c.run(0, "ACL SETUSER app on >secret");
-    c.run(1, "CONFIG SET replicate-users no");
-    c.run(1, "CLIENT KILL TYPE master");
-    c.advance_times(3, 500);
-    assert!(is_on(&mut c, 1));
-    c.run(1, "CONFIG SET replicate-users no");
-    c.run(1, "REPLICAOF NO ONE");
-    c.follow(0, 1);
-    c.advance_times(3, 500);
-    assert!(is_on(&mut c, 0) && is_on(&mut c, 1));
-}
-
-/// The snapshot of another server stays the base of the append-only file, and containers pass the directive only once.
-#[test]
-fn directive_of_the_start_is_logged_once_the_node_has_data() {
-    let mut w = World::with(ServerConfig { replicate_users: true, ..ServerConfig::default() });
-    let entries = |w: &mut World| w.recorded().concat().matches("TANIST-USERS").count();
-    w.record();
-    w.advance_ms(1_000);
-    assert_eq!(entries(&mut w), 0, "a new node must not get a past");
-    let c = w.connect();
-    w.run(c, "SET a 1");
-    (0..3).for_each(|_| w.advance_ms(1_000));
-    assert_eq!(entries(&mut w), 1);
-}
-
-#[test]
-fn saved_user_survives_the_first_sync() {
-    let mut c = Group::new(2);
-    (0..2).for_each(|i| _ = c.run(i, "CONFIG SET replicate-users yes"));
-    c.members[1].world.node.config.aclfile = "users.acl".into();
-    ["ACL SETUSER saved on >a", "ACL SAVE", "ACL SETUSER unsaved on >a"]
-        .iter()
-        .for_each(|line| _ = c.run(1, line));
-    c.follow(1, 0);
-    assert_eq!(["saved a", "unsaved a"].map(|login| logs_in(&mut c, 1, login)), [true, false]);
 }
 
 #[test]

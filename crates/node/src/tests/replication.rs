@@ -150,8 +150,9 @@ impl Group {
 
     /// Returns node `i` with this state file, in its `boot`-th process.
     pub(super) fn world(i: usize, boot: u64, durable: crate::PersistentState) -> World {
-        let config =
-            ServerConfig { port: 7000 + i as u16, repl_diskless_sync_delay: 0, ..ServerConfig::default() };
+        let mut config =
+            ServerConfig { port: 7000 + i as u16, repl_diskless_sync_delay: 0, ..ServerConfig::of_redis() };
+        (config.replicate_users, config.replicate_settings) = (true, true);
         let mut world = World::with(config);
         world.node.rng = Rng::from_seed(200 * boot + i as u64);
         world.node.identity.run_id = tanist_types::RunId::random(&mut Rng::from_seed(boot * 100 + i as u64));

@@ -126,7 +126,7 @@ fn idle_node_replies_to_ping_and_names_the_cause() {
     let mut c = pair();
     c.stop(0);
     c.stop(1);
-    c.start(0, 2);
+    c.start_with(0, 2, |node| node.config.set("primary-resume-timeout", &["3"]).unwrap());
     assert_eq!(c.run(0, "PING"), "PONG");
     let refusal = c.run(0, "GET a:0");
     assert!(refusal.starts_with("-MASTERDOWN") && refusal.contains("10.0.0.1:7001"), "{refusal}");

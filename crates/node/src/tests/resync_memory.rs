@@ -152,3 +152,18 @@ fn online_replicas_that_stall_together_hold_no_more_than_their_hard_limit() {
     assert_eq!(w.info(writer, "client_output_buffer_limit_disconnections"), "2");
     assert!((LIMIT + hard / 2..LIMIT + hard + (1 << 20)).contains(&peak), "{peak}");
 }
+
+#[test]
+fn replica_that_stops_reading_holds_no_more_than_the_reserve_by_default() {
+    let mut w = super::replica_links::primary(&[]);
+    let limits = format!("maxmemory {LIMIT} maxmemory-policy allkeys-random repl-backlog-size 64kb");
+    assert_eq!(w.ask(&format!("CONFIG SET {limits}")), "OK");
+    let (writer, _link, mut peak) = (w.connect(), w.replica(), 0);
+    for key in 0..4 * LIMIT / VALUE as u64 {
+        w.send(writer, &[b"SET", key.to_string().as_bytes(), &[b'x'; VALUE]]);
+        w.advance_ms(5);
+        peak = peak.max(w.node.memory_users().parts(None).used());
+    }
+    assert_eq!(w.info(writer, "connected_slaves"), "0");
+    assert!(peak < LIMIT + RESERVE + (2 << 20), "{peak}");
+}

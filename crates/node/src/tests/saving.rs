@@ -132,7 +132,7 @@ fn debug_reload_noflush_merges_or_detects_conflicts() {
 }
 
 fn with_save_point(seconds: u64, changes: u64) -> World {
-    World::with(ServerConfig { save: vec![SavePoint { seconds, changes }], ..ServerConfig::default() })
+    World::with(ServerConfig { save: vec![SavePoint { seconds, changes }], ..ServerConfig::of_redis() })
 }
 
 #[test]

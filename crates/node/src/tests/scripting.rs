@@ -108,7 +108,8 @@ fn scripts_reject_unknown_forbidden_and_write_commands() {
 
 #[test]
 fn maxmemory_is_checked_when_a_script_begins() {
-    let (mut world, id) = World::with(ServerConfig { maxmemory: 1, ..ServerConfig::default() }).with_client();
+    let (mut world, id) =
+        World::with(ServerConfig { maxmemory: 1, ..ServerConfig::of_redis() }).with_client();
     let oom = "-OOM command not allowed when used memory > 'maxmemory'. script: on @user_script:1.";
     assert_eq!(eval(&mut world, id, "return redis.call('set', 'a', '1')"), oom);
     assert_eq!(eval(&mut world, id, "return redis.call('get', 'a')"), "(nil)");

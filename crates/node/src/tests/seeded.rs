@@ -130,7 +130,7 @@ fn commands_of_another_server_do_not_continue_the_position_of_its_base_file() {
     let (id, base) = (c.field(0, "replid"), c.members[0].dump.clone().expect("a snapshot"));
     let incr = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
     for (commands, keeps_id) in [("", true), (incr, false), (&format!("#TS:1\r\n{incr}"), false)] {
-        let mut w = World::with(ServerConfig { appendonly: true, ..ServerConfig::default() });
+        let mut w = World::with(ServerConfig { appendonly: true, ..ServerConfig::of_redis() });
         w.node.load_files_begin(0, w.now, &mut w.outs);
         for (file, is_last) in [(&base[..], false), (commands.as_bytes(), true)] {
             w.node.load_file_bytes(w.now, file, &mut w.outs).expect("a valid file");
@@ -159,7 +159,7 @@ fn commands_after_the_last_block_continue_only_the_log_of_a_primary() {
         (vec![[&own[..], incr].concat()], false, true),
     ] {
         let replicaof = is_replica.then(|| tanist_config::PrimaryAddr { host: "h".into(), port: 7000 });
-        let mut w = World::with(ServerConfig { appendonly: true, replicaof, ..ServerConfig::default() });
+        let mut w = World::with(ServerConfig { appendonly: true, replicaof, ..ServerConfig::of_redis() });
         w.node.load_files_begin(0, w.now, &mut w.outs);
         for file in [&base].into_iter().chain(&files) {
             w.node.load_file_bytes(w.now, file, &mut w.outs).expect("a valid file");

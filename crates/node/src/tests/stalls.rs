@@ -253,6 +253,7 @@ fn file_continues_after_errors_that_its_data_causes_unless_the_directive_says_pa
 fn stream_of_redis_continues_after_errors_that_its_data_causes() {
     let mut c = pair();
     let node = &mut c.members[1].world.node;
+    node.repl.accept_source(crate::replication::Source::Any);
     let mut up = node.repl.role.take_upstream().expect("a link");
     node.repl.attach(&mut up, &node.log, None, tanist_replication::AttachKind::Partial).unwrap();
     node.repl.role.put_upstream(up);

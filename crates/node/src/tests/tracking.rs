@@ -98,7 +98,7 @@ fn expired_and_flushed_keys_are_invalidated() {
 fn evicted_keys_are_invalidated() {
     let mut w = World::with(ServerConfig {
         maxmemory_policy: tanist_config::choice::MaxmemoryPolicy::AllkeysRandom,
-        ..ServerConfig::default()
+        ..ServerConfig::of_redis()
     });
     let (c, other) = (w.connect(), w.connect());
     w.run(c, "HELLO 3");

@@ -31,6 +31,8 @@ pub struct Offer {
     pub is_replica_empty: bool,
     /// Its lineage goes back to the replica's commit point, and lacks it.
     pub lacks_commit_point: bool,
+    /// It has no persistence, so it is meant to start empty.
+    pub is_cache: bool,
 }
 
 reasons! {
@@ -94,9 +96,13 @@ fn require_same_group(own: &Preconditions, offer: &Offer) -> Result<(), Refusal>
 }
 
 /// R8: before the id is sealed, the primary loses its disk and returns as an empty standalone node. The replica would copy that.
+/// Without sentinels, an operator may have given the address to a promoted replica, or to a node with a restored backup.
 fn require_known_node(own: &Preconditions, offer: &Offer) -> Result<(), Refusal> {
     let is_known = own.group_of.is_empty() || own.group_of.contains(&offer.node) || offer.has_common_member;
-    if is_known { Ok(()) } else { Err(Refusal::UnknownNode) }
+    let is_successor = offer.relation.is_some_and(|relation| relation != Relation::Unknown)
+        || offer.identity.is_some_and(|other| other.is_unbound_override());
+    let is_harmless = is_successor || offer.is_replica_empty || offer.is_cache;
+    if is_known || own.is_unwatched && is_harmless { Ok(()) } else { Err(Refusal::UnknownNode) }
 }
 
 /// R9: the primary of epoch 3 is started from yesterday's image of its disk, and resumes in that epoch. A member with today's

@@ -17,6 +17,8 @@ pub struct Preconditions {
     pub kept_epoch: Option<Epoch>,
     /// OB3: they are those of a standby. Its identity counts without a seal, and `group_of` is the node that it has followed.
     pub is_of_standby: bool,
+    /// R8: no Tanist sentinel names its primary, so another node than that in `group_of` may have been promoted there.
+    pub is_unwatched: bool,
 }
 
 /// Whose log a replica accepts.
@@ -38,6 +40,8 @@ pub struct Replica {
     pub source: Source,
     pub is_standby: bool,
     pub is_in_shard: bool,
+    /// Tanist sentinels or a cluster assign its role.
+    pub is_watched: bool,
     pub identity: Option<Identity>,
     pub standing: Standing,
     pub commit_point: Option<CommitPoint>,
@@ -66,6 +70,7 @@ impl Preconditions {
                     group_of: followed,
                     kept_epoch: None,
                     is_of_standby: true,
+                    is_unwatched: false,
                 };
             }
             Source::Group => None,
@@ -85,6 +90,7 @@ impl Preconditions {
         Preconditions {
             identity,
             commit_point: commit_point.filter(|_| has_log && identity.is_some()),
+            is_unwatched: !replica.is_watched && !is_member && !group_of.is_empty(),
             group_of,
             kept_epoch: replica.epoch_with_members.filter(|_| has_log && has_same_members),
             is_of_standby: false,

@@ -94,6 +94,10 @@ pub struct Config {
     pub is_auto: bool,
     /// `primary-resume-timeout 0`
     pub never_times_out: bool,
+    /// It has `primary-resume-timeout`.
+    pub has_chosen_timeout: bool,
+    /// Each write is on its disk before the reply.
+    pub syncs_each_write: bool,
 }
 
 /// The loaded log, compared with the state file.

@@ -25,6 +25,8 @@ pub struct LaterSnapshot {
     pub seems_saved_here: bool,
     /// The append-only file has data.
     pub has_rival: bool,
+    /// The user has not asked for the append-only file, and the node is no member of quorum commit.
+    pub is_expected_to_load: bool,
 }
 
 /// Which file has the node's latest data.
@@ -42,6 +44,7 @@ reasons! {
     /// Why a file counts as the latest.
     Evidence {
         Continued: "the snapshot continues the append-only file",
+        Replaced: "it has replaced the snapshot of this node, whose configuration does not ask for the append-only file",
         NotOwn: "this node has not saved the snapshot",
         Returned: "this node has given up the end of the append-only file, and saved the snapshot after that",
         Superseded: "the append-only file has continued from the snapshot, or has given up its end",
@@ -59,7 +62,11 @@ pub fn latest_file(snapshot: &LaterSnapshot) -> (Latest, Evidence) {
     if snapshot.is_ahead {
         return (Latest::Snapshot, Evidence::Continued);
     }
-    // A backup that was copied into the directory is no restore.
+    // As with Redis, an operator stops a node without any setting for its files, and replaces `dump.rdb` by a backup.
+    if snapshot.is_expected_to_load && snapshot.is_recorded == Some(false) && !snapshot.is_empty {
+        return (Latest::Snapshot, Evidence::Replaced);
+    }
+    // Otherwise a backup that was copied into the directory is no restore.
     if !snapshot.is_recorded.unwrap_or(snapshot.seems_saved_here) {
         return (Latest::Log, Evidence::NotOwn);
     }

@@ -20,7 +20,7 @@ pub use facts::{
 pub use latest::{Evidence, LaterSnapshot, Latest, latest_file};
 pub use loading::{Loading, Refusal, before_loading, check_restore, may_start};
 pub use repairs::Repair;
-pub use role::{Role, Why};
+pub use role::{Patience, Role, Why};
 
 use tanist_protocol::Standing;
 

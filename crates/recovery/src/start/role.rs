@@ -38,8 +38,19 @@ pub enum Role {
     /// The same, without its data.
     DeleteCopy,
     /// T5: it is idle, and asks its sentinels and former replicas. It follows a primary that has replaced it, or else the
-    /// `configured` one. Otherwise it copies newer data back and resumes, with `may_time_out` even if replies are missing.
-    Search { configured: Option<Address>, may_time_out: bool },
+    /// `configured` one. Otherwise it copies newer data back and resumes.
+    Search { configured: Option<Address>, patience: Patience },
+}
+
+/// Whose replies a restarted primary needs even after `primary-resume-timeout`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Patience {
+    /// It needs none.
+    Limited,
+    /// Those of the replicas that have followed it to its end, because they may have writes that its files lack.
+    ForReplicas,
+    /// Those of all sentinels and replicas that it depends on.
+    Unlimited,
 }
 
 reasons! {
@@ -257,7 +268,7 @@ fn serve_file_without_flush(facts: &Facts) -> Option<Choice> {
 }
 
 /// T5: a primary restarts with an old snapshot, and copies the rest from a replica. It may give up on silent nodes, unless one
-/// of them has probably been promoted, or is known to have more.
+/// of them has probably been promoted, or may have more. Those would drop their newer writes when they return.
 fn search(facts: &Facts) -> Role {
     let (stored, is_declared) = (&facts.stored, facts.config.is_declared_primary);
     let was_fenced = stored.promised > stored.accepted && !is_declared;
@@ -269,5 +280,16 @@ fn search(facts: &Facts) -> Role {
     let needs_election =
         stored.needs_majority && !(facts.is_sole_member && facts.has_auto_members && has_best_files);
     let must_wait = facts.config.never_times_out || needs_election || was_fenced || is_behind;
-    Role::Search { configured: facts.config.primary.clone(), may_time_out: !must_wait }
+    let has_all_writes = match facts.log.files {
+        Files::Complete | Files::NotConfigured => true,
+        files => files == Files::Own && facts.log.is_append_only && facts.config.syncs_each_write,
+    };
+    let patience = if must_wait {
+        Patience::Unlimited
+    } else if has_all_writes || facts.config.has_chosen_timeout || is_declared || !stored.has_replicas {
+        Patience::Limited
+    } else {
+        Patience::ForReplicas
+    };
+    Role::Search { configured: facts.config.primary.clone(), patience }
 }

@@ -19,6 +19,7 @@ fn decide(lines: &[&str]) -> String {
             "returned" => snapshot.has_returned = true,
             "resynced" => snapshot.follows_resync = true,
             "empty" => snapshot.is_empty = true,
+            "expected" => snapshot.is_expected_to_load = true,
             "no-rival" => snapshot.has_rival = false,
             _ => panic!("unknown word {word}"),
         }

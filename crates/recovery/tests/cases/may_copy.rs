@@ -29,6 +29,7 @@ fn replica(line: &str) -> Replica {
         source: Source::Group,
         is_standby: line.starts_with("standby"),
         is_in_shard: false,
+        is_watched: true,
         identity: None,
         standing: Standing::Regular,
         commit_point: None,
@@ -51,6 +52,7 @@ fn replica(line: &str) -> Replica {
             "elected" => replica.source = Source::Elected(id(value)),
             "operator" => replica.source = Source::Any,
             "shard" => replica.is_in_shard = true,
+            "unwatched" => replica.is_watched = false,
             "blank" => replica.standing = Standing::Blank,
             "empty" => replica.is_empty = true,
             _ => panic!("unknown word {name}"),
@@ -69,6 +71,7 @@ fn offer(line: &str, replica: &Replica) -> Offer {
         relation: Some(Relation::Unknown),
         is_replica_empty: replica.is_empty,
         lacks_commit_point: false,
+        is_cache: false,
     };
     for (name, value) in words(line) {
         match name {
@@ -78,6 +81,7 @@ fn offer(line: &str, replica: &Replica) -> Offer {
             "common-member" => offer.has_common_member = true,
             "continues" => offer.relation = Some(Relation::Prefix),
             "diverged" => offer.relation = Some(Relation::Diverged),
+            "cache" => offer.is_cache = true,
             "lacks-commit" => offer.lacks_commit_point = true,
             _ => panic!("unknown word {name}"),
         }

@@ -110,6 +110,8 @@ fn set_config(config: &mut Config, name: &str, value: &str) {
         "observer" => config.is_standby = true,
         "quorum-commit" => config.has_quorum_commit = true,
         "auto" => config.is_auto = true,
+        "timeout" => config.has_chosen_timeout = true,
+        "syncs" => config.syncs_each_write = true,
         "no-timeout" => config.never_times_out = true,
         _ => panic!("unknown word {name}"),
     }

@@ -168,9 +168,14 @@ impl ElectionState {
         }
     }
 
-    /// Records the directives that the node has taken from the log.
-    pub fn note_settings(&mut self, settings: BTreeMap<String, GroupSetting>) {
-        self.store.set(|state| &mut state.settings, settings);
+    /// Records what the node has taken from the log for a directive or a user, or that it has taken nothing.
+    pub fn note_setting(&mut self, name: String, record: Option<GroupSetting>) {
+        if self.durable().settings.get(&name) != record.as_ref() {
+            self.store.update(|state| match record {
+                Some(record) => _ = state.settings.insert(name, record),
+                None => _ = state.settings.remove(&name),
+            });
+        }
     }
 
     /// Records where the append-only file of a primary ends that is shut down after a flush.

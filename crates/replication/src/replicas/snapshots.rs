@@ -64,6 +64,13 @@ impl Replicas {
         self.snapshot_readers().next().map_or(Dialect::Common, |info| info.dialect(needs))
     }
 
+    /// Records the version that a replica of Redis has reported, which decides its dialect.
+    pub fn note_redis_version(&mut self, link: LinkId, version: [u32; 3]) {
+        if let Some(link) = self.links.get_mut(&link) {
+            link.info.redis_version = Some(version);
+        }
+    }
+
     /// Returns the replicas that wait for a snapshot.
     pub fn snapshot_readers(&self) -> impl Iterator<Item = &ReplicaInfo> {
         let is_next = self.gets_next_snapshot();

@@ -371,6 +371,17 @@ impl RoleSearch {
         self.peers.iter().filter(|p| p.question == Question::Position).filter(is_silent).map(|p| &p.address)
     }
 
+    /// Returns whether a replica that had not left this node has not reported its position.
+    #[must_use]
+    pub fn has_silent_follower(&self) -> bool {
+        self.silent_replicas().any(|address| !self.departed.contains(address))
+    }
+
+    /// Takes a log for the continuation of this node's empty one, because the node has lost its files.
+    pub fn adopt(&mut self, history: ReplId) {
+        self.histories.push(history);
+    }
+
     /// Records the end of an attempt to copy from a former replica. All peers are asked again, because roles may have
     /// changed. `lineage` is that of the data that this node has now.
     pub fn restored(&mut self, lineage: &Lineage, complete: bool, now: Mono) {

@@ -1,24 +1,20 @@
 //! The server's directives that restrict clients, applied to a sentinel: `protected-mode`, `timeout`, `rename-command` and
 //! `tls-auth-clients-user`.
 
+use super::protection::Protection;
 use crate::commands::{Call, unknown};
 use crate::{Sentinel, SessionId};
-use std::net::SocketAddr;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_resp::Reply;
 
-/// Reply to a connection from another host in protected mode.
-pub(crate) const PROTECTED: &[u8] =
-    b"-DENIED This sentinel is in protected mode and has no password, so it accepts \
-connections only from its own host. Set requirepass, or set protected-mode to no, and restart it.\r\n";
 /// How often idle clients are searched.
 const IDLE_CHECK_PERIOD: Duration = Duration::from_secs(1);
 
 /// The values of the directives.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Admission {
-    is_protected: bool,
+    pub(super) protection: Protection,
     /// Zero for none.
     idle_timeout: Duration,
     /// Old and new names in lower case, in the order of the file. An empty new name removes the command.
@@ -29,7 +25,7 @@ impl Admission {
     pub(crate) fn of(server: &ServerConfig) -> Admission {
         let renames = server.lists.renames.iter();
         Admission {
-            is_protected: server.protected_mode,
+            protection: Protection::of(server),
             idle_timeout: Duration::from_secs(server.timeout.into()),
             renames: renames
                 .map(|rename| (rename.old.to_ascii_lowercase(), rename.new.to_ascii_lowercase()))
@@ -48,18 +44,6 @@ impl Admission {
 }
 
 impl Sentinel {
-    /// Returns whether protected mode keeps other hosts out.
-    #[must_use]
-    pub fn is_protected(&self) -> bool {
-        self.globals.admission.is_protected && self.acl.users.default().no_password
-    }
-
-    /// Returns whether protected mode refuses this client. The client of a Unix socket has no IP address.
-    pub(crate) fn is_kept_out(&self, remote: &str) -> bool {
-        self.is_protected()
-            && remote.parse().is_ok_and(|remote: SocketAddr| !remote.ip().to_canonical().is_loopback())
-    }
-
     /// Logs in a client as the first enabled user that its TLS certificate names.
     pub(crate) fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
         let users = &self.acl.users;

@@ -5,6 +5,7 @@ pub(crate) mod acl;
 mod admission;
 mod counts;
 mod first_look;
+mod protection;
 
 pub(crate) use admission::Admission;
 use counts::Counts;
@@ -32,6 +33,8 @@ pub(crate) struct Session {
     pub(crate) lib_ver: String,
     pub(crate) proto: Proto,
     pub(crate) authenticated: bool,
+    /// It has sent a password of the nodes.
+    pub(crate) has_node_password: bool,
     pub(crate) user: Arc<User>,
     pub(crate) channels: BTreeSet<Vec<u8>>,
     pub(crate) patterns: BTreeSet<Vec<u8>>,
@@ -140,7 +143,7 @@ impl Sentinel {
     pub(crate) fn session_opened(&mut self, id: SessionId, remote: String, local: String) {
         let is_full = self.sessions.all.len() >= self.globals.max_clients as usize;
         if is_full || self.is_kept_out(&remote) {
-            let error = if is_full { TOO_MANY } else { admission::PROTECTED };
+            let error = if is_full { TOO_MANY } else { protection::PROTECTED };
             self.sessions.counts.rejected += 1;
             self.out.push(Output::Reply { session: id, bytes: error.to_vec() });
             self.out.push(Output::Hangup { session: id });
@@ -158,6 +161,7 @@ impl Sentinel {
             lib_ver: String::new(),
             proto: Proto::Resp2,
             authenticated: user.is_open(),
+            has_node_password: false,
             user,
             channels: BTreeSet::new(),
             patterns: BTreeSet::new(),

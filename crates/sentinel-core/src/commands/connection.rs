@@ -32,6 +32,7 @@ impl Sentinel {
 
     pub(crate) fn cmd_auth(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match call.args {
+            [_, pass] if self.try_node_password(call.session, pass) => {}
             [_, _] if self.acl.users.default().no_password => return Err(NO_PASSWORD.into()),
             [_, pass] => self.log_in(call, DEFAULT, pass)?,
             [_, user, pass] => self.log_in(call, user, pass)?,
@@ -42,7 +43,10 @@ impl Sentinel {
     }
 
     fn log_in(&mut self, call: &Call<'_>, name: &[u8], pass: &[u8]) -> Result<(), &'static str> {
-        let Some(user) = self.acl.users.get(name).filter(|user| user.check_password(pass)) else {
+        // The client may also name the user that the sentinel has on the nodes.
+        let has_node_password = self.try_node_password(call.session, pass);
+        let user = self.acl.users.get(name).or(has_node_password.then(|| self.acl.users.default()));
+        let Some(user) = user.filter(|user| user.check_password(pass)) else {
             self.record_refusal(call.session, Reason::Auth, &call.args[0], name);
             return Err("WRONGPASS invalid username-password pair or user is disabled.");
         };
@@ -122,6 +126,7 @@ impl Sentinel {
             s.name.clear();
             s.proto = Proto::Resp2;
             s.authenticated = user.is_open();
+            s.has_node_password = false;
             s.user = user;
             s.quiet = ReplyMode::No;
             s.no_evict = false;

@@ -40,6 +40,9 @@ impl Sentinel {
             }
             let (value, second) = (call.value(i + 1), call.value(i + 2));
             self.with_group(id, |s, g| s.set_one(g, &option, &value, &second)).transpose()?;
+            if option == "auth-pass" {
+                self.try_node_password(call.session, &call.args[i + 1]);
+            }
             i += 1 + takes;
         }
         r.ok();

@@ -113,9 +113,9 @@ impl Sentinel {
         f.extend(g.awaited_partners_text().map(|partners| ("missing-partners", partners)));
         f.extend(g.excluded_text().map(|ids| ("excluded", ids)));
         f.extend(g.refused_notices(self.now.mono).map(|addresses| ("refused-removals", addresses)));
-        if !g.settings.silent_after.is_zero() {
+        if !g.settings.silent_after().is_zero() {
             let beat = &g.primary().heartbeat;
-            f.push(("silent-after-milliseconds", g.settings.silent_after.as_millis().to_string()));
+            f.push(("silent-after-milliseconds", g.settings.silent_after().as_millis().to_string()));
             f.extend(beat.busy().map(|time| ("busy-milliseconds", time.as_millis().to_string())));
             f.extend(beat.refusal().map(|error| ("heartbeat-refusal", error.to_owned())));
         }

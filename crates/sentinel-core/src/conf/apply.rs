@@ -210,8 +210,8 @@ pub(crate) fn set(s: &mut GroupSettings, name: &str, value: &str) -> Result<(), 
             s.quorum =
                 number(value).ok().and_then(|n| u32::try_from(n).ok()).filter(|n| *n > 0).ok_or(UNKNOWN)?;
         }
-        "down-after-milliseconds" => s.down_after = time(false)?,
-        "silent-after-milliseconds" => s.silent_after = time(true)?,
+        "down-after-milliseconds" => (s.down_after, s.has_chosen_timeout) = (time(false)?, true),
+        "silent-after-milliseconds" => s.chosen_silence = Some(time(true)?),
         "failover-timeout" => s.failover_timeout = time(false)?,
         "parallel-syncs" => {
             s.parallel_syncs = number(value).ok().and_then(|n| u32::try_from(n).ok()).ok_or(UNKNOWN)?;

@@ -58,7 +58,8 @@ impl Sentinel {
         out.add(true, 2, &["monitor", name, &host, &port, &s.quorum.to_string()]);
         let mut setting =
             |required: bool, option: &str, value: &str| out.add(required, 2, &[option, name, value]);
-        setting(s.down_after != defaults.default_down_after, "down-after-milliseconds", &ms(s.down_after));
+        let has_timeout = s.has_chosen_timeout || s.down_after != defaults.default_down_after;
+        setting(has_timeout, "down-after-milliseconds", &ms(s.down_after));
         setting(
             s.failover_timeout != defaults.default_failover_timeout,
             "failover-timeout",
@@ -80,7 +81,9 @@ impl Sentinel {
         setting(!s.fast_crash, "fast-crash-detection", if s.fast_crash { "yes" } else { "no" });
         setting(s.pick != PickPolicy::default(), "pick-policy", s.pick.word());
         setting(s.stale_view != STALE_VIEW, "stale-view-timeout", &ms(s.stale_view));
-        setting(!s.silent_after.is_zero(), "silent-after-milliseconds", &ms(s.silent_after));
+        // Redis refuses this line, so it is left out if it changes nothing.
+        let is_needed = s.chosen_silence.is_some() && !(has_timeout && s.silent_after().is_zero());
+        setting(is_needed, "silent-after-milliseconds", &ms(s.silent_after()));
         setting(true, "config-epoch", &g.config_epoch.to_string());
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         if !g.history.is_empty() {

@@ -12,7 +12,7 @@ const PORT: u16 = 26379;
 
 /// Returns a sentinel's defaults for the server's directives.
 pub(super) fn server() -> Loaded {
-    let config = ServerConfig { port: PORT, protected_mode: false, ..ServerConfig::default() };
+    let config = ServerConfig { port: PORT, ..ServerConfig::default() };
     Loaded { config, ..Loaded::default() }
 }
 

@@ -10,8 +10,10 @@ use tanist_types::RunId;
 pub(crate) struct GroupSettings {
     pub(crate) quorum: u32,
     pub(crate) down_after: Duration,
-    /// How long a Tanist primary may miss its heartbeats; zero turns them off.
-    pub(crate) silent_after: Duration,
+    /// The user has set `down_after`.
+    pub(crate) has_chosen_timeout: bool,
+    /// The user's value for [`GroupSettings::silent_after`].
+    pub(crate) chosen_silence: Option<Duration>,
     pub(crate) failover_timeout: Duration,
     pub(crate) parallel_syncs: u32,
     pub(crate) reboot_down_after: Duration,
@@ -42,11 +44,19 @@ impl GroupSettings {
             auth_user: None,
             auth_pass: None,
             renames: BTreeMap::new(),
-            silent_after: Duration::ZERO,
+            has_chosen_timeout: false,
+            chosen_silence: None,
             fast_crash: true,
             pick: PickPolicy::BestEffort,
             stale_view: STALE_VIEW,
         }
+    }
+
+    /// Returns how long a Tanist primary may miss its heartbeats; zero if there are none. A chosen timeout may be long on purpose,
+    /// so it turns their default off.
+    pub(crate) fn silent_after(&self) -> Duration {
+        let default = if self.has_chosen_timeout { 0 } else { tanist_config::SILENT_AFTER_MS };
+        self.chosen_silence.unwrap_or(Duration::from_millis(default.into()))
     }
 
     /// Returns the name of `command` on the nodes.

@@ -243,9 +243,13 @@ impl Sentinel {
         let is_peer = matches!(role, LinkRole::Peer(_));
         let client = if is_peer { "CLIENT" } else { g.settings.command("CLIENT") }.to_owned();
         let login = self.login(g, role);
+        let shared = self.password_of_group(g).filter(|_| is_peer).map(|pass| bytes(pass).into_owned());
         let Some(link) = link_of_mut(g, role) else { return };
         if let Some(login) = login {
             self.send(link, &login, Awaiting::Auth);
+        } else if let Some(password) = shared {
+            // A sentinel that needs no password replies with an error.
+            self.send(link, &[&b"AUTH"[..], &password], Awaiting::Ignored);
         }
         self.send(link, &[client.as_str(), "SETNAME", &connection_name(self.me, kind)], Awaiting::Ignored);
     }

@@ -43,7 +43,7 @@ impl Group {
     /// Returns when a closure of the primary has been followed by too long a silence.
     pub(crate) fn closure_deadline(&self) -> Option<Mono> {
         let Closures::Counted { since, .. } = self.primary().closures else { return None };
-        let silent_after = self.patience.stretch(self.settings.silent_after);
+        let silent_after = self.patience.stretch(self.settings.silent_after());
         self.watches_silence_of(self.primary()).then(|| since + silent_after)
     }
 }

@@ -142,12 +142,12 @@ impl Heartbeat {
 impl Group {
     /// Returns whether a node gets heartbeats.
     pub(crate) fn watches_silence_of(&self, n: &DataNode) -> bool {
-        n.ix == self.primary && n.is_tanist() && !self.settings.silent_after.is_zero()
+        n.ix == self.primary && n.is_tanist() && !self.settings.silent_after().is_zero()
     }
 
     /// Returns when the next heartbeat to a node is due, and when its silence must be judged.
     pub(crate) fn heartbeat_deadlines(&self, n: &DataNode) -> [Option<Mono>; 2] {
-        let (beat, silent_after) = (&n.heartbeat, self.settings.silent_after);
+        let (beat, silent_after) = (&n.heartbeat, self.settings.silent_after());
         // Later heartbeats make the network repeat a lost one at once. The first one must be answered before.
         let may_send = beat.link.pending() == 0 || matches!(beat.silence, Silence::None | Silence::Since(..));
         let period = (silent_after / 6).clamp(timing::PING_RANGE.0, timing::PING_RANGE.1);
@@ -221,7 +221,7 @@ impl Sentinel {
 
     /// Updates the patience when a node replies. A new connection may lead to a new process.
     fn review_verdict(&mut self, g: &mut Group, ix: NodeIx) {
-        let (now, configured) = (self.now.mono, g.settings.silent_after);
+        let (now, configured) = (self.now.mono, g.settings.silent_after());
         g.patience.expire(now);
         if let Some(n) = g.nodes.get(&ix)
             && let Silence::Confirmed(at, _) = n.heartbeat.silence
@@ -236,7 +236,7 @@ impl Sentinel {
     /// Records that another sentinel has sent its view of the primary. If none could for a while after the verdict, the
     /// network was down. Old connections recover slowly from that, so the primary gets a new one and its time again.
     pub(crate) fn sentinel_spoke(&mut self, g: &mut Group) {
-        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after));
+        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after()));
         let beat = &mut g.primary_mut().heartbeat;
         let Silence::Confirmed(verdict, Verdict::Provisional) = beat.silence else { return };
         if now.since(verdict) < silent_after / 2 {
@@ -250,7 +250,7 @@ impl Sentinel {
 
     /// Judges the silence of the primary, when its time is over or a replica has replied.
     pub(crate) fn judge_silence(&mut self, g: &mut Group) {
-        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after));
+        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after()));
         if !g.watches_silence_of(g.primary()) {
             return;
         }

@@ -129,7 +129,7 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<u8, String> {
     let unwritable = unwritable.map(|error| listen::describe(&error));
     tracing::warn!("Running mode=sentinel, port={}.", port(&server));
     let status = runtime.block_on(run(
-        (config, args.first().map_or("", String::as_str)),
+        config,
         (&file, unwritable),
         (listeners, certificates),
         handle,
@@ -145,7 +145,7 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<u8, String> {
 }
 
 async fn run(
-    (config, program): (Config, &str),
+    config: Config,
     (path, unwritable): (&Path, Option<String>),
     (listeners, certificates): (Listeners, Option<Arc<Tls>>),
     log: log::Handle,
@@ -177,7 +177,7 @@ async fn run(
         supervised: supervisor.name().to_owned(),
         listeners: ports.map(|(name, port)| format!("name={name},{binds}port={port}")).collect(),
         hz: server.hz,
-        has_compatible_info: server.compatible_info.applies_to(program),
+        has_compatible_info: server.compatible_info,
         availability_zone: server.availability_zone.clone(),
         executable: std::env::current_exe().map_or_else(|_| String::new(), |p| p.display().to_string()),
         config_file: path.display().to_string(),

@@ -28,7 +28,8 @@ fn rewrite_keeps_permissions_links_and_bytes() -> Result<()> {
     fs::write(&file, "")?;
     fs::set_permissions(&file, Permissions::from_mode(0o640))?;
     symlink("real.conf", &link)?;
-    let lines = b"# caf\xe9\nsentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m caf\xe9";
+    let lines =
+        b"# caf\xe9\nsentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m caf\xe9\nprotected-mode no";
     let sentinel = start_with(Command::new(PROGRAM), dir, lines)?;
     assert_eq!(sentinel.call("SENTINEL SET m quorum 3")?, "OK");
     let text = fs::read(&file)?;

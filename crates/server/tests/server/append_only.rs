@@ -90,7 +90,10 @@ fn info_shows_an_unused_file_and_the_earlier_replication_ids() {
         let info = server.connect().command("INFO persistence replication debug");
         info.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.to_owned()))
     };
-    let server = Server::start_in(directory("unused", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]), &[]);
+    let server = Server::start_in(
+        directory("unused", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]),
+        &["--appendonly", "no"],
+    );
     assert_eq!(field(&server, "tanist_aof_unused").as_deref(), Some("1"));
     assert_eq!(server.connect().command("CONFIG SET appendonly yes"), "OK");
     assert_eq!(field(&server, "tanist_aof_unused"), None);

@@ -460,9 +460,9 @@ fn backup_that_is_copied_over_the_snapshot_of_a_running_node_is_kept() {
 
 #[test]
 fn servers_that_share_a_snapshot_file_set_none_aside() {
-    let first = Server::start("shared-snapshot", &[]);
+    let first = Server::start("shared-snapshot", &["--appendonly", "no"]);
     let own = directory("shared-snapshot-2");
-    let args = ["--dir", path(&first.dir), "--logfile", &format!("{}/log", path(&own))];
+    let args = ["--dir", path(&first.dir), "--logfile", &format!("{}/log", path(&own)), "--appendonly", "no"];
     let second = Server::start_in(own.clone(), &args);
     for (server, command) in [(&first, "SET a 1"), (&second, "SET b 2"), (&first, "SET c 3")] {
         assert_eq!([command, "SAVE"].map(|command| server.connect().command(command)), ["OK"; 2]);
@@ -496,4 +496,28 @@ fn save_of_an_aborted_shutdown_does_not_count_for_the_next_one() {
         assert_eq!(client.command(command), "OK");
     }
     assert_eq!(Server::start_in(server.stop(), &[]).connect().command("MGET a b"), "1 2");
+}
+
+#[test]
+fn servers_without_settings_share_a_directory_and_keep_their_own_writes() {
+    let (shared, port) = (directory("shared"), ports::free_block(2).unwrap());
+    let start = |i: u16| {
+        let own = directory("shared-log");
+        let (log, port) = (format!("{}/log", path(&own)), (port + i).to_string());
+        Server::start_in(
+            own,
+            &["--dir", path(&shared), "--logfile", &log, "--port", &port, "--bind", "127.0.0.1"],
+        )
+    };
+    let mut servers = [0, 1].map(start);
+    for (server, value) in servers.iter_mut().zip(["first", "second"]) {
+        assert!(server.log().contains("A crash or a power failure loses no acknowledged write"));
+        // A new node holds its first commands, and this client has closed its side by then.
+        let mut client = server.connect();
+        client.send(format!("SET k {value}\r\n").as_bytes());
+        client.0.handle().unwrap().shutdown(std::net::Shutdown::Write).unwrap();
+        assert_eq!(client.read_to_end(), "+OK\r\n");
+        server.process.kill();
+    }
+    assert_eq!([1, 0].map(start).map(|server| server.connect().command("GET k")), ["second", "first"]);
 }

@@ -80,7 +80,7 @@ impl Cluster {
         let port = self.port_of(i);
         let options = format!(
             "--cluster-enabled yes --bind 127.0.0.1 --port {port} --cluster-port {} --cluster-node-timeout 60000 \
-             --repl-diskless-sync-delay 0 {}",
+             --repl-diskless-sync-delay 0 --quorum-commit no --compatible-info no {}",
             port + 1,
             self.options
         );

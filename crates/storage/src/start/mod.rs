@@ -38,7 +38,10 @@ use tanist_types::Mono;
 /// # Errors
 /// The text for the log, when a file cannot be read or is damaged. The node must not serve then.
 pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
-    let config = host.with_node(|node, _, _| node.config().clone());
+    let config = host.with_node(|node, now, outs| {
+        node.take_recorded_settings(now, outs);
+        node.config().clone()
+    });
     host.submit(Job::NoteSnapshot(lossless::path(&config.dir).join(lossless::path(&config.dbfilename))));
     let location = Location::of(&config);
     let unusable = |error| unusable(&location.dir, &error);

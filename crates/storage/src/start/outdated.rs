@@ -1,4 +1,5 @@
-//! An append-only file that is older than the snapshot beside it, because the node has run with `appendonly no`.
+//! An append-only file that is older than the snapshot beside it, because the node has run with `appendonly no`, or an operator has
+//! replaced the snapshot of a node that has that file only by default.
 //!
 //! [`latest_file`] decides. Its facts are only what all versions have written: the positions and lineages in the files, their
 //! times, and the node's snapshots and lineage in its state file. Neither file is deleted.
@@ -38,17 +39,18 @@ pub async fn retire_if_outdated(
     let (path, location) = (lossless::path(&config.dbfilename), Location::of(config));
     let (snapshot, dir) = (path.display(), location.dir.display());
     // Loading reports a file of the manifest that cannot be read. A snapshot that cannot be read is no alternative.
-    let Ok(Some(later)) = later_snapshot(fs, &path, &location, manifest, stored).await else {
-        return Ok(false);
+    let later = match placed_snapshot(fs, config, &location, manifest, stored).await {
+        Ok(None) => later_snapshot(fs, &path, &location, manifest, stored).await,
+        placed => placed,
     };
+    let Ok(Some(later)) = later else { return Ok(false) };
     let (found, evidence) = latest_file(&later);
     match if found == Latest::Unknown { choice } else { found } {
         Latest::Log => Ok(false),
         Latest::Snapshot => {
             let kept = move_away(fs, &location).await.map_err(|error| unusable(&location.dir, &error))?;
             tracing::warn!(
-                "{snapshot} has later data than the append-only file, as after a run with appendonly no, so it is \
-                 loaded: {evidence}. The directory {dir} was renamed to {}; delete it if the node has all data.",
+                "{snapshot} is loaded instead of the append-only file, because {evidence}. The directory {dir} was renamed to {}; delete it if the node has all data.",
                 kept.display()
             );
             Ok(true)
@@ -59,6 +61,36 @@ pub async fn retire_if_outdated(
              Or set the variable TANIST_CONFLICTING_FILES to 'snapshot' or 'append-only-file'."
         )),
     }
+}
+
+/// Returns a snapshot that this node has not saved, if its user does not expect an append-only file. Without a state file, that
+/// is one which another server has saved after its last write to such a file.
+async fn placed_snapshot(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    location: &Location,
+    manifest: &Manifest,
+    stored: &PersistentState,
+) -> io::Result<Option<LaterSnapshot>> {
+    if !config.has_default_file() || stored.members().is_some() {
+        return Ok(None);
+    }
+    let path = lossless::path(&config.dbfilename);
+    let head = Head::read(fs, &path).await?;
+    let is_placed = match stored.files.snapshots.checksums() {
+        Some(_) => stored.files.snapshots.is_backup(head.checksum),
+        None => {
+            last_write_before(fs, &fs.metadata(&path).await?, location, manifest).await?.is_some()
+                && matches!(Ending::find(fs, location, manifest).await?, Ending::Foreign)
+        }
+    };
+    let (is_empty, is_recorded) = (head.is_empty, Some(false));
+    Ok(is_placed.then(|| LaterSnapshot {
+        is_empty,
+        is_recorded,
+        is_expected_to_load: true,
+        ..LaterSnapshot::default()
+    }))
 }
 
 /// Compares the snapshot with the append-only file. Returns `None` unless this version or an earlier one has written both, and

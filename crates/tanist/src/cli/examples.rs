@@ -15,7 +15,7 @@ tanist doctor --url redis://10.0.0.1:6379",
         "# Three nodes and three sentinels, until Ctrl-C
 tanist up
 # A cluster that keeps running and loses no acknowledged write
-tanist up --detach --shards 3 --quorum-commit",
+tanist up --detach --shards 3",
     ),
     (
         "down",
@@ -26,7 +26,7 @@ tanist down --dir other",
     (
         "join",
         "# Run this on each of the three hosts
-tanist join --quorum-commit 10.0.0.1 10.0.0.2 10.0.0.3",
+tanist join 10.0.0.1 10.0.0.2 10.0.0.3",
     ),
     (
         "leave",
@@ -113,7 +113,7 @@ tanist drill hang --down-for 3s --dir cluster",
     (
         "durability",
         "# What can a group with quorum commit lose?
-tanist durability --directive 'quorum-commit yes'",
+tanist durability --quorum-commit=no",
     ),
     (
         "design",

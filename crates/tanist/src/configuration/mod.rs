@@ -28,6 +28,13 @@ pub(crate) fn add_detection(topology: &mut Topology, [own_nodes, own_sentinels]:
     Ok(())
 }
 
+/// Completes the directives about quorum commit in a new group of Tanist's programs.
+pub(crate) fn add_quorum_commit(topology: &mut Topology) {
+    let mut lines = topology.quorum_commit_lines();
+    lines.retain(|line| !topology.directives.node.contains(line));
+    topology.directives.node.splice(..0, lines);
+}
+
 /// Checks the description of a group that is about to be created, and prints the warnings.
 pub fn checked(spec: GroupSpec) -> Result<GroupSpec> {
     directives::warn(&check(&spec)?.1);

@@ -11,7 +11,7 @@ use tanist_admin::reshard::Convergence;
 use tanist_client::Account;
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
-use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};
+use tanist_topology::{Configuration, Endpoint};
 
 use super::passwords::{renew, with_current_passwords};
 use super::quorum_commit::Origin;
@@ -35,15 +35,9 @@ pub(super) fn configure(
     config: &mut Configuration,
 ) {
     config.cluster_mode(host, group.tls.is_some());
-    if let Some(ms) = group.silent_after_default {
-        config.set("cluster-silent-after", ms.to_string());
-    }
-    if quorum_commit.is_some() {
-        config.line(SYNC_ALWAYS);
-        // Any other node has the setting in its files, or would take itself for one that has lost them.
-        if quorum_commit == Some(Origin::Described) && !map_file(own).exists() {
-            config.set("quorum-commit", "yes");
-        }
+    // Any other node has the setting in its files, or would take itself for one that has lost them.
+    if quorum_commit == Some(Origin::Described) && !map_file(own).exists() {
+        config.set("quorum-commit", "yes");
     }
 }
 

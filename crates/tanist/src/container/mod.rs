@@ -56,6 +56,7 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
             let mut args = texts(args);
             let group = group()?;
             start::require_same_kind(&group, &args[1..])?;
+            start::require_password(&group, &args[1..])?;
             start::require_reconciler_access(&group, &args[1..])?;
             let (options, companions) = start::server(&group, &args[1..]);
             args.extend(options);

@@ -12,6 +12,7 @@ use tanist_admin::announcement::{Announcement, Notice};
 use tanist_admin::environment::{Group, Users};
 use tanist_admin::local_node;
 use tanist_client::{Account, Client, Login};
+use tanist_protocol::FILE_FOLLOWER;
 use tanist_runtime::durable;
 use tanist_topology::{Endpoint, Kind};
 
@@ -86,7 +87,7 @@ pub(super) struct Follower {
     group: Group,
     kind: Kind,
     port: u16,
-    /// The login on this member, which stays valid.
+    /// The login on this member. It stays valid, unless that is a sentinel with the password of its nodes.
     account: Account,
     /// The files with the passwords to accept; none if the member needs no password.
     files: Vec<PathBuf>,
@@ -142,7 +143,11 @@ impl Follower {
     fn connect(&self) -> Result<Client> {
         self.flag_file.iter().try_for_each(|flag_file| durable::write(flag_file, b""))?;
         match self.kind {
-            Kind::Node => Ok(local_node::find(self.port, &self.account)?.1),
+            Kind::Node => {
+                let (_, mut node) = local_node::find(self.port, &self.account)?;
+                node.request(&["CLIENT", "SETNAME", FILE_FOLLOWER])?;
+                Ok(node)
+            }
             Kind::Sentinel => self.account.reach(&Endpoint::new("127.0.0.1", self.port)),
         }
     }
@@ -184,6 +189,9 @@ impl Follower {
             if self.kind == Kind::Sentinel || own.setting("masterauth")? == *old {
                 own.request(&[command, &[&new]].concat())?;
                 tracing::info!("Logging in to {others} with the new password");
+            }
+            if self.kind == Kind::Sentinel && self.group.sentinel_password.is_none() {
+                self.account.password = Some(new.clone());
             }
             self.sent[index].password = new;
         }

@@ -31,6 +31,8 @@ pub(super) enum Quorum {
     Convert,
     /// Also in a new group: it is the first node of the list, and has no past itself.
     FoundOrConvert,
+    /// Not at all: as the primary, it ends a `quorum-commit auto` that has begun before the description got `no`.
+    EndAuto,
 }
 
 /// The duties of one node.
@@ -80,7 +82,8 @@ impl Reconciler {
             sleep(pause);
             let now = with_current_passwords(&self.group);
             renew(&mut self.node_account, &self.group.password, &now.password);
-            renew(&mut self.sentinel_account, &self.group.sentinel_password, &now.sentinel_password);
+            let of_sentinels = |group: &Group| group.sentinel_password.clone().or(group.password.clone());
+            renew(&mut self.sentinel_account, &of_sentinels(&self.group), &of_sentinels(&now));
             self.group = now;
             of_quorum.note(self.start_quorum().context("Quorum commit cannot start yet"));
             if self.group.all_nodes_file.is_some() && last_search.elapsed() >= SCALING_INTERVAL {
@@ -97,7 +100,14 @@ impl Reconciler {
         if own.status.readiness.is_loading() {
             return Ok(());
         }
-        if own.status.members.is_some() {
+        let is_auto = own.status.members.is_some() && node.setting("quorum-commit")? == "auto";
+        let is_primary = own.status.role == NodeRole::Primary;
+        if quorum == Quorum::EndAuto && is_auto && is_primary {
+            return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "no"]).map(drop)?);
+        }
+        // A choice also changes an `auto` that has begun.
+        let is_settled = !is_auto || self.group.topology.quorum_commit.is_none();
+        if is_settled && (own.status.members.is_some() || quorum == Quorum::EndAuto) {
             self.quorum = None;
             return Ok(());
         }
@@ -128,7 +138,7 @@ impl Reconciler {
             NodeRole::Replica
                 if own.status.link == LinkState::Up && node.setting("quorum-commit")? == "yes" =>
             {
-                return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "no"]).map(drop)?);
+                return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "auto"]).map(drop)?);
             }
             _ => return Ok(()),
         };

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::environment::{Group, Users};
+use tanist_admin::environment::Group;
 use tanist_config::file::ConfigFile;
-use tanist_config::{CommandLine, Loaded, ServerConfig, UserLine};
+use tanist_config::{CommandLine, Loaded, ServerConfig};
 use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable::{self, Os, run_blocking};
 use tanist_storage::{Launch, StateFile};
 use tanist_text::lossless;
-use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority, recommended};
+use tanist_topology::hosts::is_loopback;
+use tanist_topology::quorum_commit::{SYNC_ALWAYS, lacks_syncs};
+use tanist_topology::{Configuration, Endpoint, Kind, majority};
 
 use super::cluster::{self, Keeper};
 use super::passwords::{self, Follower};
@@ -72,12 +74,6 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
     if let Some(files) = &group.tls {
         defaults.tls(files);
     }
-    // Only ports that are published can be reached from outside.
-    defaults.set("protected-mode", "no");
-    defaults.recommend(&[recommended::COMPATIBLE_INFO]);
-    if let Some(millis) = &group.quorum_commit_wait {
-        defaults.set("quorum-commit-wait", millis);
-    }
     if let Some(password) = &group.password {
         defaults.set("requirepass", password).node_password(password);
     }
@@ -88,16 +84,18 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
     }
     let all = with_group_directives(group, args, &own, port);
     let file = state_file(&all, args, port);
+    let origin = quorum_commit::origin(group, &all, read_state(&file).as_ref());
+    if origin.is_some() && lacks_syncs(&all) {
+        defaults.line(SYNC_ALWAYS);
+    } else if group.topology.quorum_commit == Some(false) {
+        defaults.set("quorum-commit", "no");
+    }
     let mut companions = Vec::from_iter(Follower::new(group, port, None).map(Companion::Passwords));
     if group.host.is_some() && !set.contains("maxmemory") {
-        // A group of one node has no state file.
-        let files = [file.clone(), cluster::map_file(&all)];
-        let has_run = files.iter().any(|file| file.exists()) || !former_data::data_files(&all).is_empty();
-        memory::default(group, &all, has_run).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes));
+        memory::default(group).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes.to_string()));
     }
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
-        let origin = quorum_commit::origin(group, &all, read_state(&file).as_ref());
         cluster::configure(group, host, &all, origin, &mut defaults);
         companions.push(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
@@ -110,17 +108,11 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
         let state = read_state(&file);
-        let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
-        let has_waited = is_first && state.as_ref().is_some_and(|state| state.facts().is_unused());
-        if !is_replica && !group.topology.nodes.is_empty() && (has_waited || !file.exists()) {
-            // A new group. The replicas and the data files keep these settings for later starts.
-            defaults.recommend(&recommended::OF_GROUP);
-        }
-        let quorum = quorum_commit::origin(group, &all, state.as_ref())
-            .filter(|_| !group.topology.nodes.is_empty())
+        let quorum = origin
             .and_then(|origin| {
                 prepare_quorum(group, origin, state.as_ref(), &this, is_replica, &mut defaults)
-            });
+            })
+            .or((group.topology.quorum_commit == Some(false)).then_some(Quorum::EndAuto));
         companions
             .extend(Reconciler::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
     }
@@ -163,34 +155,41 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     Ok(())
 }
 
+/// Fails if the node with these arguments would refuse the other members of its group, because it is in protected mode.
+pub(super) fn require_password(group: &Group, args: &[String]) -> Result<()> {
+    let Ok(own) = load(args) else { return Ok(()) };
+    let config = with_group_directives(group, args, &own, node_port(group, &own));
+    let has_login = group.password.is_some()
+        || !config.requirepass.is_empty()
+        || !config.aclfile.is_empty()
+        || !config.lists.users.is_empty();
+    let is_remote = |member: &Endpoint| !is_loopback(&member.host) && member.host != "localhost";
+    if config.protected_mode && !has_login && group.topology.nodes.iter().any(is_remote) {
+        bail!(
+            "the nodes of a group need a password: set TANIST_PASSWORD in all containers. To let in everyone who can reach them \
+             instead, give the nodes `--protected-mode no`"
+        );
+    }
+    Ok(())
+}
+
 /// Fails if quorum commit is requested and not on yet, but the reconciler could not send its command to the node with these
 /// arguments. The group would run without the guarantee.
 pub(super) fn require_reconciler_access(group: &Group, args: &[String]) -> Result<()> {
-    if group.host.is_none() || !group.topology.quorum_commit {
+    if group.host.is_none() || group.topology.quorum_commit != Some(true) {
         return Ok(());
     }
     let Ok(own) = load(args) else { return Ok(()) };
     let port = node_port(group, &own);
     let config = with_group_directives(group, args, &own, port);
     let state = read_state(&state_file(&config, args, port));
-    if state.is_some_and(|state| state.members().is_some()) {
-        return Ok(());
+    let has_begun = state.is_some_and(|state| state.members().is_some_and(|members| !members.is_auto()));
+    match quorum_commit::obstacle(group, &config).filter(|_| !has_begun) {
+        Some(obstacle) => {
+            bail!("quorum commit is requested, but the container could not turn it on: {obstacle}")
+        }
+        None => Ok(()),
     }
-    let is_off = |user: &UserLine| {
-        user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
-    };
-    let obstacle = if config.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config")) {
-        "CONFIG is renamed. Remove that rename-command, and deny the command with ACL rules instead"
-    } else if config.port == 0 && group.tls.is_none() {
-        "the node only accepts TLS. Name the certificate, its key and the authority in the variables TANIST_TLS_*"
-    } else if config.lists.users.iter().any(is_off)
-        && Users::default().account(Kind::Node, group).user.is_none()
-    {
-        "the user default is off. Name another one in TANIST_USER"
-    } else {
-        return Ok(());
-    };
-    bail!("quorum commit is requested, but the container could not turn it on: {obstacle}")
 }
 
 /// Returns the configuration of a node whose arguments load as `own`. The directives of the topology file apply unless it has
@@ -214,7 +213,6 @@ fn prepare_quorum(
     is_replica: bool,
     config: &mut Configuration,
 ) -> Option<Quorum> {
-    config.line(SYNC_ALWAYS);
     let is_new = state.is_none_or(|state| state.facts().is_unused());
     if is_new {
         // It serves no data until it has a group. Any other node has the setting in its files if its group has it; with the
@@ -334,20 +332,17 @@ fn create(group: &Group, file: &Path) -> Result<()> {
     let Some(primary) = group.ask_for_primary().or_else(|| group.topology.nodes.first().cloned()) else {
         return Ok(());
     };
-    let text = first_sentinel_file(group, &primary, group.ask_for_silent_after());
+    let text = first_sentinel_file(group, &primary);
     Ok(durable::write(file, text.as_bytes())?)
 }
 
-fn first_sentinel_file(group: &Group, primary: &Endpoint, silent_after: Option<u64>) -> String {
+fn first_sentinel_file(group: &Group, primary: &Endpoint) -> String {
     let mut config = Configuration::new(Kind::Sentinel, &group.topology.name);
     config.resolve_names().announce_names();
     if let Some(host) = &group.host {
         config.announce(host, None);
     }
     config.monitor(primary, majority(group.topology.sentinels.len()));
-    if let Some(ms) = silent_after {
-        config.set_for_group("silent-after-milliseconds", ms.to_string());
-    }
     config.file()
 }
 
@@ -377,17 +372,15 @@ mod tests {
 
     #[test]
     fn first_node_is_the_primary_of_a_new_group() {
-        let password = ["--requirepass \"x y\"", "--masterauth \"x y\""];
         let common = [
-            &["--protected-mode no", "--compatible-info yes"],
-            &password[..],
-            &["--primary-resume-timeout 0"],
-        ]
-        .concat();
+            "--requirepass \"x y\"",
+            "--masterauth \"x y\"",
+            "--primary-resume-timeout 0",
+            "--quorum-commit no",
+        ];
         assert_eq!(
             options("a", &["--dir", "/nonexistent"]),
-            [&common[..], &["--replica-announce-ip a", "--replicate-users yes", "--replicate-settings yes"]]
-                .concat()
+            [&common[..], &["--replica-announce-ip a"]].concat()
         );
         let replica = ["--replica-announce-ip b", "--replicaof a 6379"];
         assert_eq!(options("b", &["--dir", "/nonexistent"]), [&common[..], &replica].concat());
@@ -399,7 +392,7 @@ mod tests {
             ["--protected-mode", "yes", "--slaveof", "x", "1", "--requirepass", "p", "--masterauth", "p"];
         assert_eq!(
             options("b", &args),
-            ["--compatible-info yes", "--primary-resume-timeout 0", "--replica-announce-ip b"]
+            ["--primary-resume-timeout 0", "--quorum-commit no", "--replica-announce-ip b"]
         );
     }
 
@@ -429,8 +422,6 @@ mod tests {
         std::fs::write(dir.join("tanist-6379.state"), "").unwrap();
         let options = options("b", &["--dir", dir.to_str().unwrap()]);
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
-        let first = self::options("a", &["--dir", dir.to_str().unwrap()]);
-        assert!(!first.iter().any(|option| option.starts_with("--replicate-users")), "{first:?}");
         let mut group = group("b");
         group.topology.directives.node.push(format!("dir {}", dir.display()));
         assert!(!server(&group, &[]).0.iter().any(|option| option.starts_with("--replicaof")));
@@ -450,14 +441,17 @@ mod tests {
     }
 
     #[test]
-    fn first_node_that_has_only_waited_still_begins_with_replicated_users() {
-        let dir = tanist_local::Directory::new("container").unwrap();
-        let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
-        state.role = tanist_replication::DurableRole::Idle;
-        std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(&state)).unwrap();
-        let has_users =
-            |host| options(host, &["--dir", dir.to_str().unwrap()]).contains(&"--replicate-users yes".into());
-        assert!(has_users("a") && !has_users("b"));
+    fn group_of_several_hosts_needs_a_password_or_a_choice() {
+        let mut group = group("a");
+        let check = |group: &Group, line: &str| {
+            require_password(group, &Vec::from_iter(line.split_whitespace().map(String::from))).is_ok()
+        };
+        assert!(check(&group, ""));
+        group.password = None;
+        assert_eq!(
+            ["", "--protected-mode no", "--requirepass x"].map(|line| check(&group, line)),
+            [false, true, true]
+        );
     }
 
     #[test]
@@ -469,7 +463,7 @@ mod tests {
             require_reconciler_access(group, &args).map_err(|e| e.to_string()).err().unwrap_or_default()
         };
         assert_eq!(check(&group, "--rename-command CONFIG x"), "", "it is not requested");
-        group.topology.quorum_commit = true;
+        group.topology.quorum_commit = Some(true);
         assert_eq!(check(&group, "--rename-command FLUSHALL x"), "");
         assert!(check(&group, "--rename-command config x").contains("CONFIG is renamed"));
         assert!(check(&group, "--port 0 --tls-port 6379").contains("TANIST_TLS_"));
@@ -489,7 +483,7 @@ mod tests {
                 is_replica,
                 &mut config,
             );
-            (quorum.unwrap(), config.options()[1..].join(" "))
+            (quorum.unwrap(), config.options().join(" "))
         };
         let missing = None;
         let founder = (Quorum::FoundOrConvert, "--quorum-commit yes --quorum-commit-forming yes".to_owned());
@@ -506,7 +500,7 @@ mod tests {
         let file = dir.join("topology.conf");
         let syncs = |state: &PersistentState, lines: &str| {
             std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(state)).unwrap();
-            std::fs::write(&file, format!("node a\n{lines}")).unwrap();
+            std::fs::write(&file, format!("node a\nnode-directive appendonly yes\n{lines}")).unwrap();
             let variables = |name: &str| match name {
                 "TANIST_TOPOLOGY" => Some(file.display().to_string()),
                 "TANIST_HOST" => Some("a".to_owned()),
@@ -561,8 +555,8 @@ mod tests {
     fn new_sentinel_monitors_the_group() {
         let mut group = group("a");
         group.topology.sentinels = ["a", "b", "c"].map(|host| Endpoint::new(host, 26379)).to_vec();
-        let text = first_sentinel_file(&group, &Endpoint::new("b", 6379), group.silent_after_default);
-        let end = "announce-ip a\nsentinel monitor mymaster b 6379 2\nsentinel silent-after-milliseconds mymaster 300\n";
+        let text = first_sentinel_file(&group, &Endpoint::new("b", 6379));
+        let end = "announce-ip a\nsentinel monitor mymaster b 6379 2\n";
         assert!(text.ends_with(end), "{text}");
         group.topology.nodes.clear();
         let options = sentinel(&group, vec!["tanist-sentinel".into()]).unwrap().0;

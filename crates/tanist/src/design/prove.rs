@@ -281,7 +281,7 @@ impl Rig<'_> {
             nodes: addresses,
             sentinels,
             directives,
-            quorum_commit: false,
+            quorum_commit: None,
         };
         if *is_cluster { topology.with_adjacent_bus() } else { Ok(topology) }
     }

@@ -118,7 +118,7 @@ impl Drill {
         let group = &self.group;
         let options = [
             (group.down_after.is_some(), "--down-after"),
-            (group.quorum_commit, "--quorum-commit"),
+            (group.quorum_commit.choice.is_some(), "--quorum-commit"),
             (!group.directive.is_empty(), "--directive"),
             (!group.sentinel_directive.is_empty(), "--sentinel-directive"),
             (group.shards.is_some(), "--shards"),
@@ -195,11 +195,10 @@ mod tests {
 
     #[test]
     fn settings_under_which_the_drill_cannot_work_are_rejected() {
-        let (three, quorum) = ("min-replicas-to-write 3", "quorum-commit yes");
+        let three = "min-replicas-to-write 3";
         for (options, expected) in [
             (&["--down-after", "60000"][..], "Use --patience 65s or more"),
             (&["--directive", three], "Use --nodes 4, or 'min-replicas-to-write 2'"),
-            (&["--directive", quorum, "--nodes", "6"], "Use --nodes 5"),
         ] {
             let error = checked_for("hang", options).unwrap_err();
             assert!(error.ends_with(expected), "{error}");

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_admin::duration::{self, whole_millis};
+use tanist_admin::environment::QuorumOption;
 use tanist_local::drill::full_disk::require_stored;
 use tanist_local::drill::report::Run;
 use tanist_local::drill::settings::ExtraDirectives;
@@ -17,8 +18,7 @@ use tanist_local::group::{GroupSpec, config};
 use tanist_local::links::namespaces;
 use tanist_local::ports;
 use tanist_local::process::{Program, lock_starts};
-use tanist_protocol::MAX_MEMBERS;
-use tanist_topology::{Directives, Network, Topology, recommended};
+use tanist_topology::{Directives, Network, Topology};
 
 use super::recovery;
 use crate::configuration;
@@ -46,9 +46,8 @@ pub(crate) struct GroupOptions {
     /// First port of the temporary group; the others follow [default: any free ports]
     #[arg(long)]
     pub(super) port: Option<u16>,
-    /// Acknowledge a write when a majority of the nodes has it, with the settings of `tanist up --quorum-commit`
-    #[arg(long, conflicts_with_all = ["server_bin", "sentinel_bin"])]
-    pub(super) quorum_commit: bool,
+    #[command(flatten)]
+    pub(super) quorum_commit: QuorumOption,
     /// Directive for every node, 'NAME VALUE'; can be repeated
     #[arg(long, value_name = "LINE")]
     pub(super) directive: Vec<String>,
@@ -73,9 +72,9 @@ pub(crate) struct GroupOptions {
 }
 
 impl GroupOptions {
-    /// Stores the data in an append-only file, unless a directive turns that off. `tanist up` does the same.
+    /// Gives another server an append-only file like that of Tanist, unless a directive turns it off. `tanist up` does the same.
     pub(crate) fn with_append_only_file(mut self) -> GroupOptions {
-        self.directive.insert(0, "appendonly yes".to_owned());
+        self.directive.splice(..0, self.server_bin.is_some().then(|| "appendonly yes".to_owned()));
         self
     }
 
@@ -111,8 +110,12 @@ impl GroupOptions {
     }
 
     fn node_directives(&self) -> Vec<String> {
-        let quorum = ["quorum-commit yes".to_owned(), recommended::QUORUM_COMMIT_WAIT.line()];
-        quorum.into_iter().filter(|_| self.quorum_commit).chain(self.directive.iter().cloned()).collect()
+        let quorum = self.quorum_commit.word().filter(|_| self.server_bin.is_none());
+        quorum
+            .map(|word| format!("quorum-commit {word}"))
+            .into_iter()
+            .chain(self.directive.iter().cloned())
+            .collect()
     }
 
     pub(crate) fn extra_directives(&self) -> ExtraDirectives {
@@ -148,16 +151,11 @@ impl GroupOptions {
             bail!("two nodes are no majority without one of them. Use --shards 2, or --nodes 3");
         }
         if loaded.config.quorum_commit_forming && !loaded.config.quorum_commit.is_required() {
-            bail!(
-                "with 'quorum-commit-forming yes', the primary refuses every write. Leave it out, or add --quorum-commit"
-            );
+            bail!("with 'quorum-commit-forming yes', the primary refuses every write. Leave it out");
         }
         if faults.contains(&Fault::FullDisk) {
             let config = &loaded.config;
             require_stored(config.appendonly, !config.save.is_empty() && config.stop_writes_on_bgsave_error)?;
-        }
-        if loaded.config.quorum_commit.is_required() && usize::from(nodes) > MAX_MEMBERS {
-            bail!("quorum commit counts at most {MAX_MEMBERS} nodes. Use --nodes {MAX_MEMBERS}");
         }
         Ok(())
     }
@@ -243,6 +241,19 @@ impl GroupOptions {
             &self.sentinel_directive,
             self.down_after.map(whole_millis),
         ));
+        let is_own = self.server_bin.is_none() && self.sentinel_bin.is_none();
+        ensure!(
+            is_own || self.quorum_commit.choice != Some(true),
+            "--quorum-commit needs the server and the sentinel of Tanist"
+        );
+        if self.server_bin.is_some() {
+            // Its saves would fork in the middle of the measurement.
+            topology.directives.node.insert(0, "save \"\"".to_owned());
+        }
+        if is_own {
+            topology.quorum_commit = self.quorum_commit.choice;
+            configuration::add_quorum_commit(&mut topology);
+        }
         configuration::add_detection(
             &mut topology,
             [&self.server_bin, &self.sentinel_bin].map(Option::is_none),

@@ -32,8 +32,8 @@ impl Reads {
         let running = || deployment.nodes.iter().filter_map(|node| Some((node, &node.state.as_ref()?.info)));
         let commits = running().map(|(_, info)| info.quorum_size > Some(0)).min()?;
         let primary = if commits { Promise::Linearizable } else { Promise::Acknowledged };
-        let replicas = running().filter(|(node, _)| !node.is_primary).map(|(node, info)| {
-            match node.config.replica_reads {
+        let replicas =
+            running().filter(|(node, _)| !node.is_primary).map(|(node, info)| match node.replica_reads() {
                 ReplicaReads::Linearizable | ReplicaReads::Committed
                     if info.reads_unconfirmed.or(info.reads_overdue).is_some() =>
                 {
@@ -41,9 +41,8 @@ impl Reads {
                 }
                 ReplicaReads::Linearizable => primary,
                 ReplicaReads::Committed if commits => Promise::Committed,
-                ReplicaReads::Committed | ReplicaReads::Local => Promise::Local,
-            }
-        });
+                _ => Promise::Local,
+            });
         Some(Reads { primary, replicas: replicas.min() })
     }
 

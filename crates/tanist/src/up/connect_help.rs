@@ -11,14 +11,14 @@ use tanist_topology::Kind;
 use crate::directories;
 
 /// Returns commands and code to connect to the group, ready to be copied.
-pub(super) fn text(layout: &Layout, primary: SocketAddr, has_quorum_commit: bool, detached: bool) -> String {
+pub(super) fn text(layout: &Layout, primary: SocketAddr, is_asynchronous: bool, detached: bool) -> String {
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
     let connect =
         if layout.is_cluster() { of_cluster(layout, &node, primary) } else { of_group(layout, &node) };
     let mut drill = command("drill crash", &layout.dir);
     // Without a directory, the drill starts a group of its own.
-    if has_quorum_commit && drill.ends_with("drill crash") {
-        drill += " --quorum-commit";
+    if is_asynchronous && drill.ends_with("drill crash") {
+        drill += " --quorum-commit=no";
     }
     let stop = if detached {
         format!(

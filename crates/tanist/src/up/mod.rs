@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
 use tanist_admin::duration::whole_millis;
-use tanist_admin::environment::read_topology;
+use tanist_admin::environment::{QuorumOption, read_topology};
 use tanist_admin::output::{print_progress, print_stderr, print_verbatim};
 use tanist_admin::signals;
 use tanist_admin::suggest::DEFAULT_DIR;
@@ -24,7 +24,6 @@ use tanist_local::group::{GroupSpec, Layout, LocalGroup, View};
 use tanist_local::ports;
 use tanist_local::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
-use tanist_topology::recommended::{self, Setting};
 use tanist_topology::{Directives, Network, Topology};
 
 use self::applied::Applied;
@@ -67,9 +66,8 @@ pub(crate) struct Up {
     /// [default in a new group: 1s]
     #[arg(long, value_name = "TIME", value_parser = tanist_admin::duration::millis)]
     down_after: Option<Duration>,
-    /// Acknowledge a write when a majority of the nodes has it; the same as --directive 'quorum-commit yes'
-    #[arg(long)]
-    quorum_commit: bool,
+    #[command(flatten)]
+    quorum_commit: QuorumOption,
     /// Use TLS for all connections, with new certificates in the directory 'tls'
     #[arg(long)]
     tls: bool,
@@ -133,10 +131,11 @@ impl Up {
             self.start_proxy(&mut group)?;
             Ok((
                 view.agreement().map_err(Error::msg)?,
-                quorum_commit.map_or(view.quorum().is_some(), |value| value != QuorumCommit::No),
+                quorum_commit
+                    .map_or(self.quorum_commit.choice == Some(false), |value| value == QuorumCommit::No),
             ))
         });
-        let (primary, has_quorum_commit) = match started {
+        let (primary, is_asynchronous) = match started {
             Ok(started) => started,
             Err(e) => {
                 // Members that were already running continue.
@@ -155,7 +154,7 @@ impl Up {
         }
         group.unlock();
         _ = print_verbatim(
-            connect_help::text(&group.layout, primary, has_quorum_commit, self.detach).trim_end(),
+            connect_help::text(&group.layout, primary, is_asynchronous, self.detach).trim_end(),
         );
         if let Some(warning) = connect_help::warning(&group.layout) {
             print_progress(warning);
@@ -172,8 +171,12 @@ impl Up {
 
     /// Also returns the value of `quorum-commit` that an existing group must get when it runs.
     fn prepare(&self) -> Result<(LocalGroup, Option<QuorumCommit>)> {
-        let topology =
-            self.topology.as_deref().map(read_topology).transpose()?.map(Topology::for_local_group);
+        let mut topology = self.topology.as_deref().map(read_topology).transpose()?;
+        // An existing group gets the line of the file like a directive.
+        for topology in topology.iter_mut().filter(|_| self.quorum_commit.choice.is_none()) {
+            let word = QuorumOption { choice: topology.quorum_commit }.word();
+            topology.directives.node.splice(..0, word.map(|word| format!("quorum-commit {word}")));
+        }
         if let Some(topology) = &topology {
             explain_hosts(topology)?;
         }
@@ -225,7 +228,7 @@ impl Up {
             &self.sentinel_directive,
             self.down_after.map(whole_millis),
         );
-        directives.node.extend(self.quorum_commit.then(|| "quorum-commit yes".to_owned()));
+        directives.node.extend(self.quorum_commit.word().map(|word| format!("quorum-commit {word}")));
         directives
     }
 
@@ -351,12 +354,14 @@ impl Up {
             Topology::local(name, nodes, (self.sentinels.unwrap_or(3), self.sentinel_port.unwrap_or(26379)))
         };
         let mut topology = topology.map_or_else(by_options, Ok)?;
-        // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
-        topology.directives.node.insert(0, "appendonly yes".to_owned());
-        if self.server_bin.is_none() {
-            topology.directives.node.splice(1..1, recommended::OF_NODES.map(Setting::line));
-        }
         topology.directives.extend(self.directives());
+        if self.server_bin.is_some() {
+            // Like Tanist, it keeps its data through a crash, unless a later line turns this off.
+            topology.directives.node.insert(0, "appendonly yes".to_owned());
+        } else if self.sentinel_bin.is_none() {
+            topology.quorum_commit = self.quorum_commit.choice.or(topology.quorum_commit);
+            configuration::add_quorum_commit(&mut topology);
+        }
         configuration::add_detection(
             &mut topology,
             [&self.server_bin, &self.sentinel_bin].map(Option::is_none),

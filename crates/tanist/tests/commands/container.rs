@@ -60,10 +60,15 @@ fn container_keeps_the_files_that_it_replaces_with_those_of_the_first_node() {
     let group = Group::new("former").with_lists();
     let (volume, snapshot) =
         (group.member_dir(1), include_bytes!("../../../rdb/tests/snapshots/valkey-9.1.2.snapshot"));
-    fs::create_dir_all(&volume).unwrap();
-    fs::write(volume.join("dump.rdb"), snapshot).unwrap();
+    for volume in [&group.member_dir(0), &volume] {
+        fs::create_dir_all(volume).unwrap();
+        fs::write(volume.join("dump.rdb"), snapshot).unwrap();
+    }
     let group = group.started();
     group.wait_until_ready();
+    tanist_local::wait_until("quorum commit", || {
+        group.call(0, &["INFO", "replication"]).is_some_and(|info| info.contains("tanist_quorum_members:3"))
+    });
     assert_eq!(group.call(1, &["SAVE"]).as_deref(), Some("OK"));
     assert_ne!(fs::read(volume.join("dump.rdb")).unwrap(), snapshot);
     assert_eq!(fs::read(volume.join("before-join-1/dump.rdb")).unwrap(), snapshot);

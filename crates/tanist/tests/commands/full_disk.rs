@@ -21,7 +21,8 @@ fn drill(directives: &[&str]) {
 
 #[test]
 fn primary_that_syncs_every_write_hands_over() {
-    drill(&["appendfsync always"]);
+    drill(&[]);
+    drill(&["quorum-commit no"]);
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn node_with_a_full_disk_leaves() {
 
 #[test]
 fn replica_whose_last_save_fails_first_marks_its_files() {
-    let dir = GroupDir::started("last-save", &["--directive", "appendonly no", "--directive", "save 3600 1"]);
+    let dir = GroupDir::started("last-save", &["--directive", "save 3600 1", "--quorum-commit=no"]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
     Fault::FullDisk.strike(&mut group, 1, false).unwrap();
     let replica = group.layout.members[1].process.unwrap();
@@ -51,7 +52,8 @@ fn replica_whose_last_save_fails_first_marks_its_files() {
 
 #[test]
 fn file_that_is_emptied_to_make_room_is_written_again() {
-    let dir = GroupDir::started("emptied", &["--nodes", "1", "--sentinels", "1"]);
+    let dir =
+        GroupDir::started("emptied", &["--nodes", "1", "--sentinels", "1", "--directive", "appendonly yes"]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
     assert_eq!(call(dir.port, "SET kept 1"), "OK");
     Fault::FullDisk.strike(&mut group, 0, false).unwrap();
@@ -65,7 +67,7 @@ fn file_that_is_emptied_to_make_room_is_written_again() {
 
 #[test]
 fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
-    let dir = GroupDir::started("full-disk", &[]);
+    let dir = GroupDir::started("full-disk", &["--directive", "appendonly yes", "--quorum-commit=no"]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
     assert_eq!(call(dir.port, "SET kept 1"), "OK");
     for node in [2, 1, 0] {

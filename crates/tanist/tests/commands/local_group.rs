@@ -163,7 +163,7 @@ fn up_turns_quorum_commit_on_and_off_in_an_existing_group() {
 /// After a restart of all nodes, `pick-policy majority` finds no node that surely has all writes.
 #[test]
 fn up_without_a_primary_suggests_accept_loss() {
-    let dir = GroupDir::started("up-leaderless", &[]);
+    let dir = GroupDir::started("up-leaderless", &["--quorum-commit=no", "--directive", "appendonly yes"]);
     dir.down();
     let majority = ["--sentinel-directive", "sentinel pick-policy %name% majority"];
     let mut up = spawn(dir.up_command(&majority).arg("--detach"), Stdio::piped());
@@ -433,7 +433,7 @@ fn drill_down_for_sets_the_downtime() {
 fn drill_cut_off_loses_fewer_writes_with_min_replicas() {
     let run = |directives: &[&str]| {
         let args = ["drill", "cut-off", "--json", "--rate", "200", "--warm-up", "500", "--down-for", "6000"];
-        let report = json_of(tanist(&[&args[..], directives].concat()));
+        let report = json_of(tanist(&[&args[..], &["--quorum-commit=no"], directives].concat()));
         let run = report["runs"][0].clone();
         assert_ne!(run["old_primary"], run["new_primary"], "{run:#}");
         assert!(run["times"]["switch_first_ms"].as_f64() < run["times"]["returned_ms"].as_f64(), "{run:#}");
@@ -453,7 +453,8 @@ fn drill_cut_off_loses_fewer_writes_with_min_replicas() {
 #[test]
 fn durability_names_the_worst_fault() {
     let dir = directory("durability");
-    let args = ["durability", "--json", "--rate", "200", "--fault", "planned", "--fault", "cut-off"];
+    let args =
+        ["durability", "--json", "--rate=200", "--fault=planned", "--fault=cut-off", "--quorum-commit=no"];
     let report = json_of(drill_in(&dir, &args).output().unwrap());
     assert_eq!(report["faults"].as_array().unwrap().len(), 2, "{report:#}");
     let active = report["active_settings"].as_array().unwrap();
@@ -469,8 +470,7 @@ fn durability_names_the_worst_fault() {
 #[test]
 fn drill_outage_keeps_writes_with_an_append_only_file() {
     let args = ["drill", "outage", "--json", "--rate", "200", "--warm-up", "500"];
-    let aof = ["--directive", "appendonly yes", "--directive", "appendfsync always"];
-    for (directives, promised) in [(&aof[..], "acknowledged"), (&[], "nothing")] {
+    for (directives, promised) in [(&[][..], "acknowledged"), (&["--directive", "save ''"], "nothing")] {
         let report = json_of(tanist(&[&args[..], directives].concat()));
         let run = &report["runs"][0];
         assert_eq!(run["promised"], promised, "{report:#}");
@@ -602,7 +602,7 @@ fn mistakes_in_options_of_drills_start_nothing() {
         }
     }
     for words in [&["drill", "full-disk"][..], &["durability", "--fault", "full-disk"]] {
-        let result = drill_in(&dir, words).args(["--directive", "appendonly no"]).output().unwrap();
+        let result = drill_in(&dir, words).args(["--directive", "save ''"]).output().unwrap();
         assert!(text(&result).contains("a full disk has no effect"), "{}", text(&result));
     }
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
@@ -786,7 +786,7 @@ fn connect_to_primary(dir: &GroupDir) -> Client {
 /// A copy neither writes to the original nor stops it.
 #[test]
 fn copied_group_does_not_affect_the_original() {
-    let original = GroupDir::started("copy it's \"é\"", &[]);
+    let original = GroupDir::started("copy it's \"é\"", &["--quorum-commit=no"]);
     let copied = GroupDir::new("copied");
     copy(&original.path, &copied.path);
 
@@ -916,7 +916,7 @@ fn killed_and_manually_started_members_are_found() {
 
 #[test]
 fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
-    let dir = GroupDir::started("outdated", &["--directive", "save ''"]);
+    let dir = GroupDir::started("outdated", &["--directive", "save ''", "--directive", "appendonly yes"]);
     let up = |value| dir.run(&["up", "--detach", "--directive", &format!("appendonly {value}")]);
     assert_eq!(connect_to_primary(&dir).call_line("SET k v").unwrap(), "OK");
     dir.down();
@@ -985,7 +985,7 @@ fn topology_with_a_relative_include_is_not_verified() {
 
 #[test]
 fn fault_from_which_the_group_cannot_recover_is_refused_before_it_happens() {
-    let pair = ["--quorum-commit", "--nodes", "2", "--sentinels", "1"];
+    let pair = ["--quorum-commit", "--nodes", "2", "--sentinels", "1", "--directive", "save 3600 1"];
     let refusal = "would leave this group without a working primary";
     let drill = |fault: &str, options: &[&str]| {
         command()
@@ -1003,12 +1003,18 @@ fn fault_from_which_the_group_cannot_recover_is_refused_before_it_happens() {
     fails(drill("hang", &["--dir", running.arg()]), refusal);
     assert_eq!(call(running.port, "SET k v"), "OK");
     fails(
-        drill("crash", &["--nodes", "2", "--sentinel-directive", "sentinel pick-policy %name% majority"]),
+        drill(
+            "crash",
+            &["--nodes=2", "--quorum-commit=no", "--sentinel-directive=sentinel pick-policy %name% majority"],
+        ),
         refusal,
     );
     fails(drill("crash", &["--shards", "2", "--directive", "cluster-replica-no-failover yes"]), refusal);
     fails(drill("full-disk", &["--directive", "replica-priority 0"]), refusal);
-    fails(drill("crash", &["--directive", "quorum-commit-forming yes"]), "refuses every write");
+    fails(
+        drill("crash", &["--quorum-commit=no", "--directive", "quorum-commit-forming yes"]),
+        "refuses every write",
+    );
     fails(tanist(&[&["durability", "--fault", "crash"], &pair[..]].concat()), "no result: crash would leave");
 }
 

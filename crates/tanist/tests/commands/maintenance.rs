@@ -59,6 +59,13 @@ fn call(address: &str, line: &str) -> String {
     crate::support::call(address.parse::<SocketAddr>().unwrap().port(), line)
 }
 
+/// Changes a sentinel that has no password of its own, with that of its nodes.
+fn call_with_password(group: &Group, i: u16, password: &str, line: &str) {
+    let mut sentinel = crate::support::connect(group.dir.sentinel_port + i);
+    sentinel.authenticate(Some(password)).unwrap();
+    sentinel.request_line(line).unwrap();
+}
+
 #[test]
 fn status_names_what_is_missing_and_the_remedy_helps() {
     let group = Group::start(3, "");
@@ -152,7 +159,8 @@ fn status_finds_logins_and_permissions_that_only_the_next_failover_needs() {
     change("CONFIG SET masterauth new");
     change("ACL SETUSER member <old");
     finds(&format!("could not log in to {} again. Send it `SENTINEL SET shop auth-pass", nodes[0]));
-    send(&sentinels, "SENTINEL SET shop auth-pass new");
+    assert!(call(&sentinels[0], "SENTINEL SET shop auth-pass new").starts_with("NOAUTH"));
+    (0..3).for_each(|i| call_with_password(&group, i, "old", "SENTINEL SET shop auth-pass new"));
     healthy();
     change("ACL SETUSER default nopass");
 }
@@ -234,7 +242,7 @@ fn members_that_leave_stop_counting() {
 
 #[test]
 fn removed_hosts_that_return_and_elect_a_primary_do_not_replace_the_data() {
-    let group = Group::start(5, "");
+    let group = Group::start(5, "--quorum-commit=no");
     group.healthy(0);
     let field = |member: &str, name: &str| {
         call(member, "INFO server").lines().find_map(|line| line.strip_prefix(name)).unwrap().to_owned()
@@ -313,7 +321,7 @@ fn node_of_another_group_does_not_step_down() {
 
 #[test]
 fn failover_that_the_last_sentinel_forces_is_reported() {
-    let group = Group::start(3, "");
+    let group = Group::start(3, "--quorum-commit=no");
     group.healthy(2);
     for address in [group.sentinel(0), group.sentinel(1), group.node(1), group.node(0)] {
         call(&address, "SHUTDOWN NOSAVE");
@@ -358,7 +366,7 @@ fn replica_does_not_leave_while_the_primary_has_no_role() {
 
 #[test]
 fn host_with_the_only_working_disk_neither_leaves_nor_steps_down() {
-    let group = Group::start(3, "");
+    let group = Group::start(3, "--quorum-commit=no");
     group.healthy(0);
     for node in [1, 2].map(|i| group.node(i)) {
         let [dir, file] = ["dir", "dbfilename"]
@@ -476,9 +484,10 @@ fn named_users_maintain_a_group_whose_default_user_is_off() {
     (0..3).for_each(|i| {
         assert_eq!(call(&group.sentinel(i), "SENTINEL SET shop auth-user admin auth-pass any"), "OK")
     });
-    (0..3)
-        .flat_map(|i| [group.node(i), group.sentinel(i)])
-        .for_each(|member| assert_eq!(call(&member, "ACL SETUSER default off"), "OK"));
+    for i in (0..3).rev() {
+        assert_eq!(call(&group.node(i), "ACL SETUSER default off"), "OK");
+        call_with_password(&group, i, "any", "ACL SETUSER default off");
+    }
     let (users, sentinel) =
         ("--user admin --sentinel-user admin", format!("--sentinel {}", group.sentinel(0)));
     group.expect(&format!("status {sentinel}"), 2, "add --sentinel-user");

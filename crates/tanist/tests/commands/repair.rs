@@ -5,14 +5,8 @@ use std::process::{Output, Stdio};
 
 use crate::support::{GroupDir, call, fails, succeeds, text};
 
-/// The options of `tanist up` for the settings that a group from Valkey has.
-const MIGRATED: [&str; 5] = [
-    "--directive=replicate-users no",
-    "--directive=replicate-settings no",
-    "--directive=quorum-commit-wait 0",
-    "--directive=compatible-info auto",
-    "--down-after=5s",
-];
+/// The options of `tanist up` for a group that has neither quorum commit nor heartbeats.
+const MIGRATED: [&str; 2] = ["--quorum-commit=no", "--down-after=5s"];
 
 fn setting(port: u16, name: &str) -> String {
     crate::support::connect(port).setting(name).unwrap()
@@ -37,14 +31,13 @@ fn one_command_gives_a_migrated_group_the_settings_of_a_new_one_for_good() {
     assert_eq!(setting(dir.port, "quorum-commit"), "no");
 
     let output = text(&answer(&dir, &fix, "y\n"));
-    let order = ["quorum-commit-wait", "quorum-commit", "silent-after-milliseconds"];
+    let order = ["quorum-commit", "silent-after-milliseconds"];
     let places = order.map(|name| output.find(&format!("{name} is set and saved")).expect(&output));
     assert!(places.is_sorted(), "{output}");
 
     restart(&dir);
     for port in dir.port..dir.port + 3 {
-        let names = ["quorum-commit", "replicate-users", "replicate-settings", "quorum-commit-wait"];
-        assert_eq!(names.map(|name| setting(port, name)), ["yes", "yes", "yes", "2000"]);
+        assert_eq!(setting(port, "quorum-commit"), "yes");
     }
     for port in dir.sentinel_port..dir.sentinel_port + 3 {
         assert!(call(port, "SENTINEL MASTERS").contains("silent-after-milliseconds 300"));
@@ -58,7 +51,7 @@ fn cluster_is_repaired_too_but_gets_quorum_commit_only_on_request() {
     let settings = |name| Vec::from_iter((dir.port..dir.port + 4).map(|port| setting(port, name)));
     let output = text(&dir.run(&["doctor", "--fix", "--yes"]));
     assert_eq!(settings("cluster-silent-after"), ["300"; 4], "{output}");
-    assert_eq!([settings("replicate-settings"), settings("quorum-commit")], [["yes"; 4], ["no"; 4]]);
+    assert_eq!(settings("quorum-commit"), ["no"; 4]);
     let output = text(&dir.run(&["doctor", "--fix", "--yes", "--quorum-commit"]));
     assert_eq!(settings("quorum-commit"), ["yes"; 4], "{output}");
 }
@@ -68,7 +61,7 @@ fn nothing_is_changed_while_a_member_is_down() {
     let dir = GroupDir::started("down", &MIGRATED);
     call(dir.sentinel_port + 2, "SHUTDOWN");
     fails(dir.run(&["doctor", "--fix", "--yes"]), "would miss the changes");
-    assert_eq!(setting(dir.port, "replicate-settings"), "no");
+    assert!(!call(dir.sentinel_port, "SENTINEL MASTERS").contains("silent-after-milliseconds 300"));
 }
 
 #[test]
@@ -79,6 +72,15 @@ fn quorum_commit_that_would_prevent_a_failover_is_refused_and_a_choice_is_respec
 }
 
 #[test]
+fn fix_does_not_spread_the_policy_of_a_primary_that_keeps_its_settings() {
+    let dir = GroupDir::started("own", &[&MIGRATED[..], &["--directive=replicate-settings no"]].concat());
+    assert_eq!(call(dir.port, "CONFIG SET maxmemory-policy allkeys-lru"), "OK");
+    let output = text(&dir.run(&["doctor", "--fix", "--yes", "--quorum-commit"]));
+    assert!(output.contains("quorum-commit is set and saved"), "{output}");
+    assert_eq!([1, 2].map(|i| setting(dir.port + i, "maxmemory-policy")), ["noeviction"; 2]);
+}
+
+#[test]
 fn plan_names_an_edit_that_it_would_overwrite() {
     let dir = GroupDir::started("edited", &MIGRATED);
     let file = dir.path.join("node-2/tanist.conf");
@@ -86,7 +88,7 @@ fn plan_names_an_edit_that_it_would_overwrite() {
         .unwrap();
     call(dir.port + 1, "CONFIG SET loglevel notice");
     fails(
-        answer(&dir, &["doctor", "--fix"], "n\n"),
+        answer(&dir, &["doctor", "--fix", "--quorum-commit"], "n\n"),
         "maxmemory-policy is 'noeviction', but 'allkeys-lru' in its file",
     );
 }

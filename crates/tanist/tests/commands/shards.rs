@@ -479,8 +479,10 @@ fn replica_that_does_not_reply_stays_while_the_other_one_is_outdated() {
     let start = |_| start_node("--cluster-node-timeout 500", Directory::new("spare").unwrap());
     let mut nodes = Vec::from([0; 3].map(start));
     let names = |nodes: &[Server]| nodes.iter().map(|node| node.addr.to_string()).collect::<Vec<_>>();
-    let created =
-        command().args(["cluster", "create", "--yes", "--replicas", "2"]).args(names(&nodes)).output();
+    let created = command()
+        .args(["cluster", "create", "--yes", "--replicas", "2", "--quorum-commit=no"])
+        .args(names(&nodes))
+        .output();
     crate::support::succeeds(created.unwrap(), "all slots");
     nodes.sort_by_cached_key(|node| node.info("replication", "role").unwrap() != "master");
     let names = names(&nodes);

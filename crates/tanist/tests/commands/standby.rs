@@ -9,8 +9,8 @@ use crate::support::{command, directory, fails, tanist};
 fn node_in(dir: Directory, port: u16, options: &[&str]) -> Server {
     let mut server = command();
     server.arg("server");
-    Server::node(server, port, dir, &[&["--appendonly", "yes", "--appendfsync", "always"], options].concat())
-        .unwrap()
+    let settings = ["--appendonly", "yes", "--appendfsync", "always", "--quorum-commit", "no"];
+    Server::node(server, port, dir, &[&settings, options].concat()).unwrap()
 }
 
 fn node(options: &[&str]) -> Server {

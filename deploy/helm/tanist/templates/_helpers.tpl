@@ -147,9 +147,10 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- div (mul (include "tanist.memoryLimit" . | default "0" | atoi) $percent) 100 }}
 {{- end }}
 
-{{/* Not empty if a value of commonConfiguration has replaced the default line `appendonly yes` with no other. */}}
+{{/* Not empty if the directives set save points and not `appendonly`, which would leave the nodes without an append-only file. */}}
 {{- define "tanist.addsAppendOnly" -}}
-{{- if not (regexMatch `(?im)^\s*appendonly\s` (toString .Values.commonConfiguration)) }}yes{{ end }}
+{{- $lines := print .Values.commonConfiguration "\n" .Values.replica.configuration "\n" (toString .Values.replica.extraFlags) }}
+{{- if and (regexMatch `(?im)(^\s*|--)save\b` $lines) (not (regexMatch `(?im)(^\s*|--)appendonly\s` $lines)) }}yes{{ end }}
 {{- end }}
 
 {{/* The variable and the mount with which a node or a sentinel follows the passwords in its secret. */}}
@@ -225,15 +226,7 @@ env:
     value: /etc/tanist/topology.conf
   - name: TANIST_ALL_NODES_FILE
     value: /etc/tanist/nodes/all
-  {{- /* Only a new release gets it, and keeps it. */}}
-  {{- include "tanist.findRunning" . }}
-  {{- if or (not .running) (contains "TANIST_QUORUM_COMMIT_WAIT" (toJson .running)) }}
-  - name: TANIST_QUORUM_COMMIT_WAIT
-    value: "2000"
   {{- end }}
-  {{- end }}
-  - name: TANIST_SILENT_AFTER_DEFAULT
-    value: "300"
   - name: TANIST_DRAIN_SECONDS
     value: {{ include "tanist.drain" . | quote }}
   {{- with .Values.tls }}

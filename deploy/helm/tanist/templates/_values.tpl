@@ -7,7 +7,12 @@
 {{- end }}
 {{- end }}
 
-{{/* Not empty with quorum commit. Without the value, a release keeps what its topology file has. */}}
+{{/* Not empty if the values turn quorum commit off. */}}
+{{- define "tanist.isAsynchronous" -}}
+{{- if and (include "tanist.text" .Values.quorumCommit) (not (include "tanist.quorumCommit" .)) }}yes{{ end }}
+{{- end }}
+
+{{/* Not empty if quorum commit is requested. Without the value, a release keeps what its topology file has. */}}
 {{- define "tanist.quorumCommit" -}}
 {{- if include "tanist.text" .Values.quorumCommit }}{{ include "tanist.on" (list $ "quorumCommit") }}
 {{- else }}

@@ -18,11 +18,17 @@ data:
     {{- if include "tanist.quorumCommit" $ }}
     quorum-commit yes
     {{- end }}
-    sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
-    {{- with include "tanist.text" .Values.sentinel.silentAfterMilliseconds }}
+    {{- $timeout := include "tanist.text" .Values.sentinel.downAfterMilliseconds }}
+    {{- with $timeout }}
+    sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .) }}
+    {{- end }}
+    {{- /* The line above would turn the default of the heartbeats off. */}}
+    {{- with include "tanist.text" .Values.sentinel.silentAfterMilliseconds | default (and $timeout "300") }}
     sentinel-directive silent-after-milliseconds {{ include "tanist.number" (list "sentinel.silentAfterMilliseconds" .) }}
     {{- end }}
-    sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .Values.sentinel.failoverTimeout) }}
+    {{- with include "tanist.text" .Values.sentinel.failoverTimeout }}
+    sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .) }}
+    {{- end }}
     sentinel-directive parallel-syncs {{ include "tanist.number" (list "sentinel.parallelSyncs" .Values.sentinel.parallelSyncs) }}
     {{- if include "tanist.on" (list $ "tls.enabled") }}
     # A renewed certificate is used without a restart.
@@ -33,9 +39,9 @@ data:
   tanist.conf: |
     dir /data
     {{- if include "tanist.isCluster" . }}
-    cluster-node-timeout {{ include "tanist.ofCluster" (list $ "nodeTimeoutMilliseconds" 5000) }}
-    {{- if include "tanist.quorumCommit" $ }}
-    appendfsync always
+    {{- with include "tanist.text" .Values.cluster.nodeTimeoutMilliseconds }}
+    cluster-node-timeout {{ include "tanist.number" (list "cluster.nodeTimeoutMilliseconds" .) }}
+    cluster-silent-after 300
     {{- end }}
     {{- if include "tanist.on" (list $ "tls.enabled") }}
     # Certificates are for the names of the pods.
@@ -45,6 +51,9 @@ data:
     {{- end }}
     {{- if include "tanist.on" (list $ "metrics.enabled") }}
     metrics-port 9121
+    {{- end }}
+    {{- if not (include "tanist.on" (list $ "auth.enabled")) }}
+    protected-mode no
     {{- end }}
     {{- if include "tanist.addsAppendOnly" . }}
     appendonly yes

@@ -1,7 +1,7 @@
 {{- if not (include "tanist.isCluster" .) }}
 {{- $name := include "tanist.name" . }}
 {{- $count := include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) | int }}
-{{- if include "tanist.quorumCommit" $ }}
+{{- if not (include "tanist.isAsynchronous" $) }}
 {{- include "tanist.findRunning" . }}
 {{- $running := dig "spec" "replicas" 0 .running | int }}
 {{- /* Kubernetes stops the surplus pods at once, and each of them may be one of the five members. */}}

@@ -76,7 +76,7 @@ spec:
           {{- include "tanist.container" . | nindent 10 }}
             {{- include "tanist.extraPassword" . | nindent 12 }}
             {{- include "tanist.stopping" . | nindent 12 }}
-            {{- if and (include "tanist.text" .Values.quorumCommit) (not (include "tanist.quorumCommit" .)) }}
+            {{- if include "tanist.isAsynchronous" . }}
             - name: TANIST_QUORUM_COMMIT
               value: "no"
             {{- end }}

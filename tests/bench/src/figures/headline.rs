@@ -49,7 +49,7 @@ fn lost_host(results: &Results, table: &str) -> Result<String> {
     };
     let peers: Vec<String> = medians.iter().zip(results.contenders()).skip(1).map(with).collect();
     Ok(format!(
-        "With the settings of the packages, whose sentinels tell a silent host from a busy node, a \
+        "With its default heartbeats, which tell a silent host from a busy node, a \
          [lost host stops writes](docs/internals/measured-losses.md#how-long-writes-stop) for {}, against {}.",
         medians[0],
         peers.join(" and ")

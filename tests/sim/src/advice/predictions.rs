@@ -47,7 +47,8 @@ impl World {
         for prediction in &report.faults {
             if prediction.loss == Loss::None {
                 self.check_no_loss(prediction, state, &mut doomed)?;
-            } else if is_informed {
+            } else if is_informed && !prediction.loss_story.contains("is down and no member") {
+                // The doctor cannot know whether such a node has ever had the list of members.
                 self.check_possible_loss(prediction)?;
             }
         }

@@ -104,7 +104,7 @@ fn written(file: &[u8]) -> Registers {
 
 /// Returns the numbers that a snapshot has for the keys of `wanted`; `None` if it is damaged.
 fn saved(file: &[u8], wanted: &Registers, now: Now) -> Option<Registers> {
-    let mut node = new_node(ServerConfig::default(), &mut Rng::from_seed(0), now);
+    let mut node = new_node(ServerConfig::of_redis(), &mut Rng::from_seed(0), now);
     node.load_begin(now, None);
     node.load_bytes(now, file).ok()?;
     node.load_end(now, &mut Outputs::new()).ok()?;

@@ -137,7 +137,7 @@ impl World {
     }
 
     /// Changes the files of a data node as `tanist restore` does.
-    fn restore_backup(&mut self, id: HostId) -> Option<ActiveFault> {
+    pub(crate) fn restore_backup(&mut self, id: HostId) -> Option<ActiveFault> {
         let ended = self.end_process(id, StopKind::Process)?;
         self.trace.line(self.now, format_args!("OPERATOR restores a backup on {id}"));
         let disk = &mut self.hosts.get_mut(id)?.disk;

@@ -24,7 +24,7 @@ use settings::config;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
-use tanist_config::ServerConfig;
+use tanist_config::{ServerConfig, UserLine};
 use tanist_durable::run_blocking;
 use tanist_node::{Identity, Input, Node, Outputs, Peer, Preparation, Seeds, SessionId, Stopwatch};
 use tanist_replication::{DurableRole, PersistentState};
@@ -118,9 +118,21 @@ impl NodeProcess {
     pub(crate) fn start(index: usize, plan: &Plan, disk: &Disk, rng: &mut Rng, now: Now) -> NodeProcess {
         let mut config = ServerConfig { dir: disk.dir().into(), ..config(index, plan) };
         for words in disk.directives.iter().map(|line| Vec::from_iter(line.split(' '))) {
+            if let ["user", rules @ ..] = &words[..] {
+                config
+                    .lists
+                    .users
+                    .push(UserLine::new(rules.iter().map(|rule| rule.as_bytes().to_vec()).collect()));
+                continue;
+            }
             config.set(words[0], &words[1..]).unwrap_or_else(|error| panic!("{words:?}: {error}"));
         }
         let mut node = OwnNode::new(new_node(config, rng, now));
+        node.load_users(None, &mut Outputs::new()).unwrap_or_else(|error| panic!("{error}"));
+        if plan.tests_settings {
+            let host = tanist_node::HostInfo { config_file: "tanist.conf".into(), ..Default::default() };
+            node.step(now, Input::Host(Box::new(host)), &mut Outputs::new());
+        }
         let mut calls = Calls::on(disk, Rng::from_seed(rng.next_u64()));
         calls.max_read = CHUNK / plan.scale;
         let shared = Rc::new(Shared::new(calls));

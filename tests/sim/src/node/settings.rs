@@ -26,7 +26,6 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("save", s.save.split(' ').collect()),
         ("client-output-buffer-limit", ["replica"].into_iter().chain(s.replica_limit).collect()),
         ("repl-throttling-enabled", vec!["no"]),
-        ("compatible-info", vec!["yes"]),
         ("enable-protected-configs", vec!["yes"]),
         ("enable-debug-command", vec!["yes"]),
         ("appendonly", vec![if s.fsync.is_empty() { "no" } else { "yes" }]),
@@ -47,6 +46,8 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
                 "no"
             }],
         ),
+        // The clients of the simulator expect an error from a primary without its majority.
+        ("quorum-commit-wait", vec!["0"]),
         ("quorum-commit-lease", vec![&lease]),
         ("replica-reads", vec![s.replica_reads]),
         ("repl-compression", vec![s.compression]),

@@ -47,7 +47,7 @@ pub(super) struct Member {
 
 impl Member {
     fn new(primary: Option<&str>, rng: &mut Rng, now: Now) -> Member {
-        let mut config = ServerConfig { save: Vec::new(), rdbcompression: false, ..ServerConfig::default() };
+        let mut config = ServerConfig { save: Vec::new(), rdbcompression: false, ..ServerConfig::of_redis() };
         (config.requirepass, config.masterauth) = (PASSWORD.into(), PASSWORD.into());
         let lines: [(&str, &[&str]); 3] = [
             ("repl-diskless-sync-delay", &["0"]),

@@ -99,7 +99,7 @@ impl Migrate {
         require_no_import(worker, &survey)?;
         let mut plan = match survey.map.unassigned() {
             0 => self.rearrange(worker, &survey, &layout)?,
-            _ => creation(worker, &self.nodes, &layout)?,
+            _ => creation(worker, &self.nodes, &layout, None)?,
         };
         let old = &source.map.nodes()[0].address;
         if source.connect(old)?.status()?.is_some() {

@@ -10,10 +10,7 @@ mod check;
 mod denials;
 
 pub(crate) use check::{AccessRequest, denial, sentence};
-pub(crate) use tanist_acl::{
-    Context, DEFAULT, Denials, Denied, ReplicatedUsers, RuleError, User, UserChange, Users, UsersBasis,
-    UsersEntry,
-};
+pub(crate) use tanist_acl::{Context, DEFAULT, Denials, Denied, RuleError, User, Users};
 
 use tanist_acl::{AclContext, Selector};
 

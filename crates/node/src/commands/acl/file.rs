@@ -2,13 +2,15 @@
 //!
 //! The shell reads and writes the file; the client is blocked until it is done.
 
-use crate::clients::acl::{RuleError, User, UserChange, Users, surroundings};
+use crate::clients::acl::{RuleError, User, Users, surroundings};
 use crate::clients::session::{SessionId, Waiting};
 use crate::commands::prelude::*;
+use crate::group_settings::{Subject, text_of};
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::collections::BTreeSet;
 use tanist_config::{Origin, ServerConfig, UserLine};
+use tanist_types::Now;
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("acl|load", 2, Family::Server, load, &[OPERATOR, NO_DATA]).since("6.0.0").about(
@@ -49,7 +51,8 @@ fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     }
     let can_wait = !ctx.in_transaction;
     let bytes = ctx.node.clients.users.write();
-    ctx.node.keep_users();
+    let lines = ctx.node.saved_user_lines();
+    ctx.node.group_settings.user_saves.push_back(lines);
     ctx.outs.push(Output::WriteUsers { session: can_wait.then_some(ctx.session.id), bytes });
     if can_wait {
         ctx.session.waiting = Some(Waiting::Blocked { until: None });
@@ -88,6 +91,7 @@ impl Node {
                 self.config.lists.users = lines;
             }
         }
+        self.note_files_read();
         Ok(())
     }
 
@@ -141,12 +145,13 @@ impl Node {
         &mut self,
         session: SessionId,
         result: Result<Vec<u8>, String>,
+        now: Now,
         outs: &mut Outputs,
     ) {
         let users = result
             .map_err(|why| format!("Error loading ACLs, opening file '{}': {why}", self.config.aclfile))
             .and_then(|bytes| self.read_users(&bytes));
-        let reply = match users.and_then(|users| self.replace_users(users, session, outs)) {
+        let reply = match users.and_then(|users| self.replace_users(users, session, now, outs)) {
             Ok(()) => "+OK\r\n".to_owned(),
             Err(why) => {
                 self.stats.count_error("ERR");
@@ -158,9 +163,17 @@ impl Node {
     }
 
     /// Puts the users of `ACL LOAD` into effect. On a primary with `replicate-users`, they become those of the group.
-    fn replace_users(&mut self, users: Users, by: SessionId, outs: &mut Outputs) -> Result<(), String> {
+    fn replace_users(
+        &mut self,
+        users: Users,
+        by: SessionId,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> Result<(), String> {
         if !self.logs_users() {
-            self.replace_own_users(users, outs);
+            self.clients.users = users;
+            let recorded = self.note_users_read();
+            self.override_lines(recorded, now, outs);
             return Ok(());
         }
         if !self.may_append_users() {
@@ -174,9 +187,19 @@ impl Node {
                     .to_owned(),
             );
         }
-        let changes = UserChange::between(&self.clients.users, &users);
+        let mut subjects = BTreeSet::from_iter(
+            self.clients.users.iter().chain(users.iter()).map(|user| Subject::user(&user.name)),
+        );
+        // A file without that user must not remove the password of the whole group.
+        subjects.remove(&Subject::DefaultUser);
+        let value = |subject: &Subject| {
+            text_of(subject.user_name().and_then(|name| users.get(name)).map(|user| &**user))
+        };
+        let values = subjects.into_iter().map(|subject| (subject.clone(), value(&subject))).collect();
         self.clients.users = users;
-        self.log_users(changes, self.log.selected_db(), outs);
+        let recorded = self.note_users_read();
+        self.log_settings(values, self.log.selected_db());
+        self.override_lines(recorded, now, outs);
         self.log.commit_effects();
         self.stats.dirty_since_save += 1;
         if let Some(session) = self.clients.sessions.get_mut(by) {
@@ -192,8 +215,14 @@ impl Node {
         result: Result<(), String>,
         outs: &mut Outputs,
     ) {
+        let lines = self.group_settings.user_saves.pop_front();
         let reply = match result {
-            Ok(()) => "+OK\r\n",
+            Ok(()) => {
+                if let Some(lines) = lines {
+                    self.note_lines_written(lines, |subject| subject.user_name().is_some());
+                }
+                "+OK\r\n"
+            }
             Err(why) => {
                 outs.log(LogLevel::Warning, format!("Saving the ACL file failed: {why}"));
                 self.stats.count_error("ERR");

@@ -1,12 +1,14 @@
 //! `ACL SETUSER`, `GETUSER`, `DELUSER`, `LIST` and `USERS`.
 
-use crate::clients::acl::{DEFAULT, User, UserChange, Users, surroundings};
+use crate::clients::acl::{DEFAULT, User, Users, surroundings};
 use crate::clients::session::{Session, SessionId, Waiting};
 use crate::commands::prelude::*;
+use crate::group_settings::{Subject, text_of};
 use crate::node::Node;
 use crate::output::Outputs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tanist_protocol::FILE_FOLLOWER;
 use tanist_types::LogPos;
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
@@ -74,20 +76,19 @@ fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let surroundings = surroundings(&ctx.node.table, &ctx.node.config);
     let (name, clients) = (args.at(2), &ctx.node.clients);
     // A script may send the command to every node, so a replica may have its result already.
-    let is_repeated =
-        ctx.node.is_replica() && clients.replicated_users.as_ref().is_some_and(|all| all.contains(name));
+    let subject = Subject::user(name);
+    let is_repeated = ctx.node.is_replica() && ctx.node.group_settings.logged.get(&subject).is_some();
     let edit = if is_repeated { Users::edited_again } else { Users::edited };
     let user = edit(&clients.users, name, &rules, surroundings).map_err(Error::new)?;
     if ctx.node.logs_users() && name != DEFAULT {
-        let change = UserChange::define(&user);
-        change
-            .user(surroundings)
+        User::from_words(name, &user.words(), surroundings)
             .map_err(|why| Error::new(format!("ERR These rules cannot be replicated: {why}")))?;
-        ctx.log_users(vec![change]);
-    } else {
-        ctx.node.clients.users.put(user);
-        ctx.node.adopt_users([name], ctx.outs);
+        ctx.log_users(vec![(subject, text_of(Some(&user)))]);
+    } else if ctx.node.config.replicate_users && *ctx.session.name != *FILE_FOLLOWER.as_bytes() {
+        ctx.node.note_change(subject);
     }
+    ctx.node.clients.users.put(user);
+    ctx.node.adopt_users([name], ctx.outs);
     ctx.adopt_own_user();
     ctx.reply().ok();
     Ok(())
@@ -103,20 +104,19 @@ fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let removed = names.iter().filter(|name| ctx.node.clients.users.get(name).is_some()).count();
     if ctx.node.logs_users() {
         // Also the users that this node lacks: the files of others may define them.
-        ctx.log_users(names.into_iter().map(UserChange::delete).collect());
-    } else {
-        names.iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
-        ctx.node.adopt_users(names, ctx.outs);
+        ctx.log_users(names.iter().map(|name| (Subject::user(name), text_of(None))).collect());
     }
+    names.iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
+    ctx.node.adopt_users(names, ctx.outs);
     ctx.adopt_own_user();
     ctx.reply().int(removed as i64);
     Ok(())
 }
 
 impl Ctx<'_> {
-    /// Changes users through the log. The reply waits for the commit, like that of a write.
-    fn log_users(&mut self, changes: Vec<UserChange>) {
-        self.node.log_users(changes, self.session.db, self.outs);
+    /// Logs the new values of users. The reply waits for the commit, like that of a write.
+    fn log_users(&mut self, values: Vec<(Subject, String)>) {
+        self.node.log_settings(values, self.session.db);
         self.no_effect();
         self.node.log.dirty += 1;
         self.session.uses_data = true;

@@ -36,7 +36,9 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     f.put("config_file", &host.config_file);
     f.flag("io_threads_active", host.io_threads > 1);
     f.put("availability_zone", &node.config.availability_zone);
-    f.flag("tanist_compatible_info", node.has_compatible_info());
+    // The tools that begin quorum commit respect a choice of these.
+    let unchosen = ["appendfsync", "quorum-commit"].into_iter().filter(|name| !node.config.is_chosen(name));
+    f.put("tanist_unchosen", Vec::from_iter(unchosen).join(" "));
     if let Some(ending) = &node.shutdown.running {
         f.put("shutdown_in_milliseconds", ending.time_left(from.now.mono).as_millis());
     }

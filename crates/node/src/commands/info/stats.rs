@@ -126,7 +126,7 @@ pub(super) fn key_sizes(from: &Source<'_>, f: &mut Fields) {
 
 pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
     // Valkey and Redis each have one of these parts, and redis_exporter skips a line with both.
-    let names = match (from.node.has_compatible_info(), from.node.config.reported_redis_version) {
+    let names = match (from.node.config.compatible_info, from.node.config.reported_redis_version) {
         (false, _) => &["keys_with_volatile_items", "subexpiry"][..],
         (true, ReportedVersion::V7_2) => &["keys_with_volatile_items"],
         (true, _) => &["subexpiry"],

@@ -226,7 +226,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     // A node without a role has no log to serve, except to another one that lost more of it.
     let lacks_log = ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming());
     check_observers(ctx, link)?;
-    if lacks_log || ctx.node.repl.copy.stalls.has_partial_entry() {
+    if lacks_log || is_catching_up(ctx, request.request) || ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }
     if is_of_other_shard(ctx, link) {
@@ -234,9 +234,11 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     }
     let node = &mut *ctx.node;
     node.check_removal(link).map_err(Error::fixed)?;
-    node.repl
-        .check_preconditions(link, request.request, &node.log, &mut node.rng, ctx.outs)
-        .map_err(|why| Error::fixed(why.on_wire().error()))?;
+    if let Err(why) = node.repl.check_preconditions(link, request.request, &node.log, &mut node.rng, ctx.outs)
+    {
+        let is_copying = node.copy_back_from_replica(ctx.session.id, request.request, ctx.now, ctx.outs);
+        return Err(Error::fixed(if is_copying { PsyncReply::NO_LINK } else { why.on_wire().error() }));
+    }
     if ctx.node.repl.replicas.links.get(link).is_some_and(|link| ctx.node.is_forgotten_replica(&link.info)) {
         return Err(Error::fixed("ERR this node's cluster does not list the replica; CLUSTER MEET adds it"));
     }
@@ -252,6 +254,14 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     crate::commands::connection::stop_messages(ctx);
     ctx.node.attach_replica(ctx.session, request, ctx.now, ctx.out, ctx.outs);
     Ok(())
+}
+
+/// Returns whether this replica has yet to receive the position that its own replica asks for, as after a restart from older
+/// files. A full resync would take that one back in time.
+fn is_catching_up(ctx: &Ctx<'_>, request: PsyncRequest) -> bool {
+    let PsyncRequest::From { pos, .. } = request else { return false };
+    let primary = ctx.node.repl.role.upstream().and_then(|up| up.primary_state());
+    primary.is_some_and(|primary| ctx.node.log.end() < pos && pos <= primary.end)
 }
 
 /// Refuses an observer unless this node is a primary, and a replica if this node is a standby.

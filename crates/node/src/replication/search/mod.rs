@@ -16,9 +16,10 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_recovery::start::Patience;
 use tanist_recovery::start::standing::has_outdated_files;
 use tanist_replication::{Address, Awaited, Basis, Observed, PeerIx, RoleSearch, Verdict};
-use tanist_types::{Mono, Now, RunId};
+use tanist_types::{Mono, Now, ReplId, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
 const QUESTION: u64 = 1 << 63;
@@ -32,6 +33,7 @@ const ASSIGNMENT: &str = "its sentinels to assign its role";
 #[derive(Debug)]
 pub(crate) struct Search {
     core: RoleSearch,
+    patience: Patience,
     /// Questions whose replies are incomplete, by exchange number.
     pending: BTreeMap<u64, PendingQuestion>,
     /// The address of each peer, and whether its last question used TLS.
@@ -82,16 +84,20 @@ impl Repl {
     pub(crate) fn begin_search(
         &mut self,
         configured: Option<Address>,
-        timeout: Option<Duration>,
+        patience: Patience,
+        config: &ServerConfig,
         log: &Log,
         now: Now,
     ) {
+        let timeout = Duration::from_secs(config.primary_resume_timeout.into());
+        let timeout = Some(timeout).filter(|_| patience != Patience::Unlimited);
         let mut core = RoleSearch::new(self.election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.election.durable().facts().is_watched()) {
             core.prefer_configured(primary);
         }
         let search = Some(Box::new(Search {
             core,
+            patience,
             pending: BTreeMap::new(),
             transports: BTreeMap::new(),
             configured,
@@ -100,6 +106,13 @@ impl Repl {
             hellos: BTreeMap::new(),
         }));
         self.role = Role::Recovering(Recovering { search, ..Recovering::default() });
+    }
+
+    /// Lets the search of a node without any data copy the log with this replication id.
+    pub(crate) fn adopt_history(&mut self, history: ReplId) {
+        if let Some(search) = self.role.search_mut() {
+            search.core.adopt(history);
+        }
     }
 
     /// Sends the due questions. Returns the decision if there is one.
@@ -142,6 +155,10 @@ impl Repl {
         // ID8: its sentinels may start later than the timeout, and have no record of that node.
         if may_be_replaced && verdict == Verdict::Resume(Basis::Timeout) {
             verdict = Verdict::Wait(Awaited::Sentinels);
+        }
+        let awaits_replicas = search.patience == Patience::ForReplicas && search.core.has_silent_follower();
+        if awaits_replicas && matches!(verdict, Verdict::Resume(_)) {
+            verdict = Verdict::Wait(Awaited::Replicas);
         }
         // A copy has broken off after the node had deleted its own data for it.
         if self.copy.erased.is_some() && matches!(verdict, Verdict::Resume(_)) {

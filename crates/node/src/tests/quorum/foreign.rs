@@ -77,11 +77,13 @@ fn founder_without_replicas_is_a_newcomer_after_a_restart() {
 }
 
 #[test]
-fn former_member_follows_any_node() {
+fn former_member_gives_its_data_to_a_primary_that_has_lost_its_own() {
     let mut c = group(3);
     c.run(0, "CONFIG SET quorum-commit no");
+    c.run(0, "SET k v");
     replace_primary(&mut c);
-    assert_eq!(c.field(1, "link"), "up");
+    c.advance_times(6, 500);
+    assert_eq!([c.field(1, "link"), c.run(0, "GET k"), c.run(1, "GET k")], ["up", "v", "v"]);
 }
 
 /// Returns a pair without quorum commit whose replica has a key and a Tanist sentinel, after the primary lost its disk.
@@ -103,7 +105,9 @@ fn watched_replica_of_a_lost_disk(restarts: bool) -> Group {
         c.start(1, 2);
         c.advance_ms(1_000);
     }
-    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
+    // After its restart, no sentinel has reached the replica, so the primary copies the data back.
+    let refuses = if restarts { "0" } else { "1" };
+    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), refuses.into()));
     c
 }
 
@@ -114,7 +118,7 @@ fn watched_replica_copies_a_primary_that_lost_its_disk_only_on_request() {
         let follow = format!("TANIST FOLLOW g 0 h 7000 {}", c.field(0, "node-id"));
         c.run(1, if by_sentinel { &follow } else { "REPLICAOF h 7000" });
         c.advance_ms(1_000);
-        assert_eq!((c.run(1, "EXISTS a"), c.field(1, "link")), (":0".into(), "up".into()));
+        assert_eq!((c.run(1, "EXISTS a") == ":1", c.field(1, "link")), (restarts, "up".into()));
     }
 }
 

@@ -144,7 +144,6 @@ fn key_ends_with_the_users_and_passwords_of_its_node() {
 #[test]
 fn replicated_user_changes_the_key_of_a_replica_for_good() {
     let mut c = group(3);
-    assert_eq!(c.run(0, "CONFIG SET replicate-users yes"), "OK");
     let former = c.field(2, "removal-key");
     c.run(0, "ACL SETUSER ops on >word ~a* +@all -get (+set ~b)");
     c.advance_ms(100);

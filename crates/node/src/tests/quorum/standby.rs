@@ -175,16 +175,18 @@ fn standby_copies_an_unrelated_node_only_on_request() {
     {
         let mut c = observed(commits);
         c.run(STANDBY, "SAVE");
-        c.stop(0);
+        (0..3).for_each(|i| c.stop(i));
         let other = PersistentState::fresh(&mut Rng::from_seed(9));
         (c.members[0].world, c.members[0].down) = (Group::world(0, 2, other), false);
-        (1..3).for_each(|i| c.stop(i));
+        // It would copy the data back from a former replica.
+        (1..3).for_each(|i| c.members[i].frozen = true);
         c.run(0, preparation);
         search(&mut c);
         restart_standby(&mut c, 2);
         assert_eq!(c.run(STANDBY, "REPLICAOF h 7000"), "OK");
         search(&mut c);
-        assert_eq!((followed(&mut c), info(&mut c, STANDBY, "tanist_refusal")), (None, "foreign".into()));
+        let refusal = (followed(&mut c), info(&mut c, STANDBY, "tanist_refusal"));
+        assert_eq!(refusal, (None, "foreign".into()), "{commits} {preparation}");
         assert_eq!(c.members[STANDBY].world.node.data.total_keys(), 1);
         assert_eq!(c.run(STANDBY, "TANIST RESTORE FROM h 7000"), "OK");
         search(&mut c);

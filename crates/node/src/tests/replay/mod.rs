@@ -26,7 +26,7 @@ const LOW_LIMITS: [&str; 6] = [
 
 /// Returns a node with random hash seeds and encodings.
 fn random_world(rng: &mut Rng) -> World {
-    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
+    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::of_redis() };
     for directive in LOW_LIMITS {
         config.set(directive, &[pick(rng, &["1", "2", "128"])]).expect("a directive");
     }

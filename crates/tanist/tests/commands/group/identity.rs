@@ -110,8 +110,25 @@ fn member_keeps_committed_writes_until_an_operator_chooses_a_side() {
 }
 
 #[test]
+fn cache_with_quorum_commit_continues_when_all_its_nodes_are_back_without_files() {
+    let mut group = Group::sealed("auto-cache", "save \"\"");
+    (0..3).for_each(|i| group.await_field(i, "tanist_quorum_members", "3"));
+    (0..3).for_each(|i| group.signal(i, tanist_local::process::Signal::STOP));
+    for i in 0..3 {
+        group.kill(i);
+        fs::remove_file(group.file(i, &format!("tanist-{}.state", group.port(i)))).unwrap();
+    }
+    (0..3).for_each(|i| group.start(i));
+    let address = || group.call(SENTINELS[0], &format!("SENTINEL GET-MASTER-ADDR-BY-NAME {GROUP}"));
+    group.wait_until("a named primary that accepts writes", || {
+        address().starts_with("Array") && (0..3).any(|i| group.call(i, "SET k v") == "OK")
+    });
+    (0..3).for_each(|i| group.await_field(i, "tanist_quorum_members", "3"));
+}
+
+#[test]
 fn cache_whose_nodes_lose_all_files_needs_no_operator() {
-    let mut group = Group::sealed("cache", "save \"\"");
+    let mut group = Group::sealed("cache", "save \"\"\nquorum-commit no");
     let former = group.info_field(0, "tanist_group_id");
     SENTINELS.into_iter().for_each(|i| group.stop(i));
     for i in 0..3 {

@@ -60,7 +60,7 @@ fn snapshot_under_another_name_does_not_make_the_usual_one_a_backup() {
 
 #[test]
 fn member_does_not_take_a_replaced_snapshot_for_a_restore() {
-    let mut group = Group::new("replaced", 3, "quorum-commit yes\nsave \"\"");
+    let mut group = Group::new("replaced", 3, "quorum-commit yes\nsave \"\"\nreplica-reads local");
     group.set(&[0, 1, 2], "k", "old");
     assert_eq!(group.call(1, "SAVE"), "OK");
     group.set(&[0, 1, 2], "k", "committed");
@@ -179,7 +179,9 @@ fn beside_other_group(name: &str) -> Group {
 fn member_does_not_copy_another_group_that_its_configuration_names() {
     let mut group = beside_other_group("configured");
     group.stop(2);
-    group.configure(2, &format!("{}replicaof 127.0.0.1 {}", group.directives, group.port(NEW_HOST)));
+    let lines =
+        format!("{}replica-reads local\nreplicaof 127.0.0.1 {}", group.directives, group.port(NEW_HOST));
+    group.configure(2, &lines);
     group.start(2);
     group.await_log(2, "does not belong to this node's group");
     assert_eq!(group.call(2, "GET k"), "committed");
@@ -326,7 +328,7 @@ fn primary_copies_back_from_a_replica_that_serves_no_stale_data() {
 
 #[test]
 fn primary_with_the_files_from_before_its_full_resync_waits_for_the_others() {
-    let mut group = Group::new("former-files", 2, "primary-resume-timeout 1");
+    let mut group = Group::new("former-files", 2, "appendonly no\nprimary-resume-timeout 1");
     group.set(&[0, 1], "k", "v");
     assert_eq!(group.call(0, "SAVE"), "OK");
     // The snapshot that follows a full resync may have ended before the crash.
@@ -365,4 +367,33 @@ fn primary_whose_files_are_an_earlier_state_than_its_full_resync_waits_for_the_o
     assert_eq!(group.call(0, "SAVE"), "OK");
     group.start(1);
     assert_waits_after_a_takeover(&mut group, |_| ());
+}
+
+#[test]
+fn primary_without_sentinels_that_has_lost_its_disk_copies_the_data_back() {
+    let mut group = Group::new("wiped", 3, "");
+    group.set(&[0, 1, 2], "k", "v");
+    group.kill(0);
+    fs::remove_dir_all(group.file(0, "")).unwrap();
+    group.configure(0, &group.directives.clone());
+    group.start(0);
+    group.await_primary(0, 3);
+    group.set(&[0, 1, 2], "later", "1");
+    assert_eq!([0, 1, 2].map(|i| group.call(i, "GET k")), ["v"; 3]);
+}
+
+#[test]
+fn primary_with_an_old_snapshot_waits_for_its_replica() {
+    let mut group = Group::new("old-snapshot", 2, "appendonly no");
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    group.set(&[0, 1], "k", "v");
+    group.signal(1, Signal::STOP);
+    group.kill(0);
+    group.start(0);
+    // Longer than the default of `primary-resume-timeout`.
+    std::thread::sleep(std::time::Duration::from_secs(4));
+    assert!(group.call(0, "INFO default").contains("tanist_role:idle"));
+    group.signal(1, Signal::CONT);
+    group.await_primary(0, 2);
+    assert_eq!([0, 1].map(|i| group.call(i, "GET k")), ["v"; 2]);
 }

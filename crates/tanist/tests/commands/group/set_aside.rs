@@ -21,7 +21,7 @@ impl Group {
 
 #[test]
 fn writes_of_a_crashed_primary_are_reported_printed_and_deleted() {
-    let mut group = Group::new("diverged", 3, "appendonly yes\nappendfsync always");
+    let mut group = Group::new("diverged", 3, "quorum-commit no");
     group.start_sentinels();
     group.set(&[0, 1, 2], "shared", "1");
     (1..3).for_each(|i| group.stop(i));
@@ -58,7 +58,7 @@ fn writes_of_a_crashed_primary_are_reported_printed_and_deleted() {
 
 #[test]
 fn data_that_an_empty_primary_replaces_can_be_sent_back() {
-    let mut group = Group::new("emptied", 2, "enable-debug-command yes");
+    let mut group = Group::new("emptied", 2, "enable-debug-command yes\nappendonly no");
     let mut client = group.connect(0);
     for line in
         ["SELECT 3", "RPUSH list a b", "HSET hash f v", "XADD stream 1-1 f v", "SET text x EXAT 9999999999"]
@@ -71,6 +71,8 @@ fn data_that_an_empty_primary_replaces_can_be_sent_back() {
     let state = group.file(0, &format!("tanist-{}.state", group.port(0)));
     fs::remove_file(state).unwrap();
     let _ = fs::remove_file(group.file(0, "dump.rdb"));
+    // Only a cache may empty its replicas.
+    group.configure(0, &format!("{}save \"\"", group.directives));
     group.start(0);
     group.await_set_aside(1, 1);
     group.await_primary(0, 2);
