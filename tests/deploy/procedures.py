@@ -354,7 +354,7 @@ def maintenance(group):
     keep_two_nodes(group)
     group.page.require_complete()
     # test_units.py runs that section.
-    group.tutorial.blocks("6. Back up", 1)
+    group.tutorial.blocks("5. Back up", 1)
     group.tutorial.require_complete()
 
 

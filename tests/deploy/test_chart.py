@@ -17,7 +17,6 @@ CASES = [
             "preferredDuringScheduling",
             "volumeClaimTemplates",
             "\n    group mymaster\n",
-            "\n    sentinel-directive failover-timeout 60000\n",
         ],
     ),
     (

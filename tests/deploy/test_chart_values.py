@@ -81,9 +81,9 @@ def test_effects():
         text = helm("template", "r", CHART, "--kube-version=1.37", "--show-only=templates/configmap.yaml", values=values)
         return [line.strip() for line in text.partition("dir /data")[2].strip().splitlines()]
 
-    assert directives({}) == ["appendonly yes", 'save ""']
-    assert directives({"commonConfiguration": "maxmemory 1gb"}) == ["appendonly yes", "maxmemory 1gb"]
-    assert directives({"commonConfiguration": None}) == ["appendonly yes"]
+    assert directives({}) == []
+    assert directives({"commonConfiguration": "save 60 1"}) == ["appendonly yes", "save 60 1"]
+    assert directives({"commonConfiguration": None}) == []
     assert directives({"commonConfiguration": "# a\nAppendOnly no"}) == ["# a", "AppendOnly no"]
     renames = {"disableCommands": ["keys", "KEYS", "FLUSHDB", "CONFIG"], "configuration": "rename-command flushdb x"}
     assert [line for line in directives({"replica": renames}) if "rename" in line] == ['rename-command KEYS ""', "rename-command flushdb x"]

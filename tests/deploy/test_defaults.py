@@ -4,13 +4,14 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import re
 import signal
 import struct
 import time
 
 import pytest
 
-from tests.lab.namespaces import LIBC, require_isolation
+from tests.lab.namespaces import LIBC, enter_network, require_isolation
 from tests.lab.processes import run, wait
 from tests.lab.resp import info_fields, readable
 from tests.lab.writes import Writer
@@ -47,7 +48,7 @@ def process_of(started, node):
         [ids] = [line.split() for line in (directory / "status").read_text().splitlines() if line.startswith("NSpid")]
         return ids[-1] == own_id and (node[0].startswith("127.") or f"-- {node[0]}\n" in (directory / "net/fib_trie").read_text())
 
-    [found] = [directory for directory in processes() if is_node(directory) and "proxy" not in (directory / "cmdline").read_text()]
+    [found] = [one for one in processes() if is_node(one) and not re.search("proxy|sentinel", (one / "cmdline").read_text())]
     return int(found.name)
 
 
@@ -91,7 +92,7 @@ def cut(started, primary):
     run(*nft, "-f", "-", input="table ip cut {\n" + "\n".join(chains) + "\n}\n")
     with contextlib.suppress(OSError, EOFError):
         for number in range(20):
-            acknowledged += [str(number)] * isinstance(link.call("RPUSH", f"{KEY}cut", number), int)
+            acknowledged += [str(number)] * readable(link.call("RPUSH", f"{KEY}cut", number)).isdigit()
     successor = wait("a successor", lambda: next((node for node in others if takes_write(started, node)), None))
     run(*nft, "delete table ip cut")
     assert started.client([successor]).call("LRANGE", f"{KEY}cut", 0, len(acknowledged) - 1)[: len(acknowledged)] == acknowledged, "lost"
@@ -156,9 +157,9 @@ def test_nothing_is_lost_and_nobody_gets_in(site, request, way):
     with open("/proc/self/ns/net") as own:
         started = way(site, request.getfixturevalue)
         with open("/proc/self/ns/net") as entered:
-            os.setns(own, os.CLONE_NEWNET)
+            enter_network(own)
             add_network("stranger", "10.0.0.99")
-            os.setns(entered, os.CLONE_NEWNET)
+            enter_network(entered)
     primary, writer = settle(started), Writer(started.client(timeout=2), lists=4)
     require_closed_doors(started)
     add_and_delete_user(started)

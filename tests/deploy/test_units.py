@@ -88,7 +88,7 @@ def test_release_archive(site, release_archive):
     host.copy(release_archive)
     host.run(Sections("start/install.md").blocks("Other Linux systems", 1)[0] + BACKUP)
     host.run(CHECKS + BACKUP_WORKS)
-    [start_backup] = Sections("start/three-hosts.md").blocks("6. Back up", 1)
+    [start_backup] = Sections("start/three-hosts.md").blocks("5. Back up", 1)
     host.run(CHECKS + f"""
         rm /etc/systemd/system/tanist-backup.service
         systemctl daemon-reload

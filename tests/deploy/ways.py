@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable
 
 from tests.lab import ROOT
+from tests.lab.namespaces import enter_network
 from tests.lab.pages import Sections
 from tests.lab.processes import output, wait
 from tests.lab.site import PASSWORD
@@ -97,7 +98,7 @@ def package(site, fixture):
     host.copy(fixture("package"))
     host.run(Sections("start/install.md").blocks("Debian and Ubuntu", 1)[0] + "systemctl start tanist-sentinel")
     with open(f"/run/netns/{host.name}") as network:
-        os.setns(network, os.CLONE_NEWNET)
+        enter_network(network)
     return Started(lambda: [("127.0.0.1", 6379)], [(host.address, 6379), (host.address, 26379)])
 
 

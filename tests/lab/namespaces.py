@@ -51,6 +51,11 @@ def isolate():
     _is_isolated = True
 
 
+def enter_network(file):
+    """Continues in the network namespace that is open as this file."""
+    assert LIBC.setns(file.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+
+
 def require_isolation():
     """Guards code that would harm the machine outside the namespaces."""
     assert _is_isolated, "this needs the namespaces of a test"

@@ -179,7 +179,7 @@ CASES = [
     ),
     Remedy(
         # Both nodes of a shard stop, and its replica starts again.
-        """tanist up --detach --shards 3; redis-cli -p 6382 SHUTDOWN; redis-cli SHUTDOWN
+        """tanist up --detach --shards 3 --quorum-commit=no; redis-cli -p 6382 SHUTDOWN; redis-cli SHUTDOWN
         tanist-server cluster/node-4/tanist.conf --daemonize yes""",
         "redis-cli -p 6382 CLUSTER FAILOVER",
         ["CLUSTER FAILOVER FORCE"],
@@ -187,7 +187,7 @@ CASES = [
         client="redis-cli -p 6382",
     ),
     Remedy(
-        """tanist up --detach --shards 2 --directive 'replicate-users no'
+        """tanist up --detach --shards 2 --quorum-commit=no --directive 'replicate-users no'
         redis-cli -p 6382 CLUSTER REPLICATE NO ONE
         for port in 6379 6380; do redis-cli -p $port ACL SETUSER app on '>word' +ping; done""",
         "tanist cluster move 0 --to 127.0.0.1:6382 --yes",
@@ -204,7 +204,7 @@ CASES = [
         client="redis-cli -p 6380",
     ),
     Remedy(
-        "group --quorum-commit",
+        "group --directive 'replica-reads local'",
         "tanist doctor --reads replicas",
         ["CONFIG SET replica-reads linearizable"],
         "tanist doctor --reads replicas --fail-on critical",
@@ -388,7 +388,7 @@ CASES = [
         "cat sentinel.log",
         ['SENTINEL SET mymaster auth-pass ""'],
         "fails grep secret sentinel.conf; eventually prints 'status=ok' redis-cli -p 26379 INFO sentinel",
-        client="redis-cli -p 26379",
+        client="env REDISCLI_AUTH=secret redis-cli -p 26379",
     ),
     Remedy(
         'node "user default on nopass ~* &* +@all -ping"' + SENTINEL.format(""),

@@ -73,7 +73,7 @@ impl ServerConfig {
                 self.appendfsync = AppendFsync::EverySec;
             }
         } else if self.appendonly && !self.is_chosen("appenddirname") {
-            self.appenddirname = directory_beside(&self.dbfilename);
+            self.appenddirname = self.directory_beside_snapshot();
         }
         self.complete_heartbeats();
     }
@@ -92,15 +92,16 @@ impl ServerConfig {
         own.complete();
         ServerConfig { dbfilename: ServerConfig::default().dbfilename, ..own }
     }
-}
 
-/// Returns the default `appenddirname`. Servers can share a `dir` if each has its own `dbfilename`, so their append-only files
-/// must differ too.
-fn directory_beside(snapshot: &str) -> String {
-    let usual = ServerConfig::default();
-    if snapshot == usual.dbfilename {
-        return usual.appenddirname;
+    /// Returns the `appenddirname` of a default append-only file. Servers can share a `dir` if each has its own `dbfilename`, so
+    /// their append-only files must differ too.
+    #[must_use]
+    pub fn directory_beside_snapshot(&self) -> String {
+        let usual = ServerConfig::default();
+        if self.dbfilename == usual.dbfilename {
+            return usual.appenddirname;
+        }
+        let stem = Path::new(&self.dbfilename).file_stem().unwrap_or_default().to_string_lossy();
+        format!("{}-{}", usual.appenddirname, stem.replace('.', "-"))
     }
-    let stem = Path::new(snapshot).file_stem().unwrap_or_default().to_string_lossy();
-    format!("{}-{}", usual.appenddirname, stem.replace('.', "-"))
 }

@@ -18,7 +18,7 @@ use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
-use tanist_runtime::durable::{FileSystem, Os, run_blocking};
+use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::in_use::{InUse, is_open_for_writing};
 use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
 use tanist_text::lossless;
@@ -58,27 +58,6 @@ fn require_no_writer(config: &ServerConfig, location: &Location) -> std::io::Res
         ))),
         None => Ok(()),
     }
-}
-
-/// Names the files of a server after its port if another one has the usual names in the same directory, or has had them at its
-/// first start. With Redis, people start several servers in one directory without any option for their files. Returns a lock
-/// that keeps the usual names from a server that starts at the same time.
-pub(crate) fn choose_names(config: &mut ServerConfig) -> Option<<Os as FileSystem>::Lock> {
-    if !config.has_default_file() || ["dbfilename", "appenddirname"].iter().any(|name| config.is_chosen(name))
-    {
-        return None;
-    }
-    let mut own = ServerConfig { dbfilename: format!("dump-{}.rdb", config.main_port()), ..config.clone() };
-    own.complete();
-    if !Location::of(&own).dir.exists() {
-        match Os.lock(&Location::of(config).lock_path()) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-            lock => return lock.ok(),
-        }
-    }
-    tracing::info!("This directory is shared, so the files are {} and {}", own.dbfilename, own.appenddirname);
-    *config = own;
-    None
 }
 
 impl Files {

@@ -29,6 +29,7 @@ mod check;
 mod connection;
 mod control;
 mod debugging;
+mod default_files;
 mod defrag;
 mod disk;
 mod files;

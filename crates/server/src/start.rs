@@ -169,7 +169,7 @@ fn serve(
     let listeners = open_listeners(&config)?;
     // Redis' test suite connects when it finds this.
     tracing::info!("PID: {}", std::process::id());
-    let reservation = files::choose_names(&mut config);
+    let reservation = crate::default_files::find(&mut config);
     let pid_file = write_pid_file(&config, startup);
     let threads = usize::from(config.io_threads);
     let unixsocket = config.unixsocket.clone();

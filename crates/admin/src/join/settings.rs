@@ -245,7 +245,7 @@ impl Settings {
     pub(super) fn keep_files(&mut self) {
         self.values.retain(|(name, _)| !FILES_OF_BOTH.iter().any(|(file, _)| file == name));
         let text = "the primary stores no data, but a replica does or did, so this node keeps its files. To turn \
-                    them off, send it `CONFIG SET save '' appendonly no` and `CONFIG REWRITE`";
+                    them off, set its save points to an empty text and appendonly to no, with `CONFIG SET` and `CONFIG REWRITE`";
         self.warnings.push(text.to_owned());
     }
 

@@ -88,6 +88,7 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Ok(());
     }
     ctx.node.apply_change(checked, ctx.now, ctx.outs);
+    ctx.log_noted_changes();
     ctx.adopt_own_user();
     ctx.reply().ok();
     Ok(())

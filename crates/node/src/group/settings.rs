@@ -73,6 +73,22 @@ impl Node {
         }
     }
 
+    /// Returns the values that commands have changed, if this primary can log them now and expect their commit.
+    pub(crate) fn take_changes_to_commit(&mut self) -> Vec<(Subject, String)> {
+        let is_free = !self.log.is_starting && self.accepts_note() && self.may_append_users();
+        let is_served = self.repl.commits_by_quorum(&self.log) && !self.commit.has_lost_majority();
+        if !is_free
+            || !is_served
+            || self.log.rewrites.is_switching()
+            || !self.group_settings.ending.is_empty()
+        {
+            return Vec::new();
+        }
+        let subjects = std::mem::take(&mut self.group_settings.unlogged).into_iter();
+        let due = subjects.filter(|subject| subject.kind().is_on(&self.config));
+        due.filter_map(|subject| self.value_of(&subject).map(|value| (subject, value))).collect()
+    }
+
     /// Applies the changes that have arrived, and logs those of a primary.
     #[inline]
     pub(super) fn tend_settings(&mut self, now: Now, outs: &mut Outputs) {

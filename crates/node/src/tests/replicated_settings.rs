@@ -168,3 +168,24 @@ fn turning_it_off_keeps_the_values_until_the_next_start() {
     restart(&mut c, 1, 2, "noeviction");
     assert_eq!(value(&c, 1, POLICY), "noeviction");
 }
+
+#[test]
+fn reply_waits_for_the_commit_unless_the_majority_is_lost() {
+    for (pause, waits) in [(0, true), (3000, false)] {
+        let mut c = Group::new(3);
+        c.run(0, "CONFIG SET quorum-commit yes");
+        (1..3).for_each(|i| c.follow(i, 0));
+        c.advance_ms(100);
+        (1..3).for_each(|i| c.members[i].frozen = true);
+        c.advance_ms(pause);
+        let id = c.members[0].world.connect();
+        assert_eq!(
+            c.members[0].world.replies(id, "CONFIG SET maxmemory-policy allkeys-lru").is_empty(),
+            waits
+        );
+        (1..3).for_each(|i| c.members[i].frozen = false);
+        c.advance_times(4, 500);
+        assert_eq!(c.members[0].replies.get(&id).is_some_and(|reply| reply == b"+OK\r\n"), waits);
+        assert_eq!(value(&c, 1, POLICY), "allkeys-lru");
+    }
+}

@@ -33,8 +33,8 @@ pub(crate) struct Session {
     pub(crate) lib_ver: String,
     pub(crate) proto: Proto,
     pub(crate) authenticated: bool,
-    /// It has sent a password of the nodes.
-    pub(crate) has_node_password: bool,
+    /// The passwords of nodes that it has sent.
+    pub(crate) node_passwords: Vec<tanist_acl::Password>,
     pub(crate) user: Arc<User>,
     pub(crate) channels: BTreeSet<Vec<u8>>,
     pub(crate) patterns: BTreeSet<Vec<u8>>,
@@ -161,7 +161,7 @@ impl Sentinel {
             lib_ver: String::new(),
             proto: Proto::Resp2,
             authenticated: user.is_open(),
-            has_node_password: false,
+            node_passwords: Vec::new(),
             user,
             channels: BTreeSet::new(),
             patterns: BTreeSet::new(),

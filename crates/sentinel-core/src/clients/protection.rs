@@ -16,8 +16,8 @@ use tanist_text::lossless;
 pub(crate) const PROTECTED: &[u8] =
     b"-DENIED This sentinel is in protected mode and has no password, so it accepts \
 connections only from its own host. Set requirepass, or set protected-mode to no, and restart it.\r\n";
-const ONLY_LOCAL: &str = "DENIED Other hosts can only ask this sentinel for the primary, because neither it nor its nodes \
-    have a password. Set requirepass, or set protected-mode to no, and restart it.";
+const ONLY_LOCAL: &str = "DENIED Other hosts can only ask this sentinel for the primary, because it has no password, and none \
+    for its nodes. Set requirepass, or set protected-mode to no, and restart it.";
 const NEEDS_PASSWORD: &str = "NOAUTH This command needs the password that the sentinel has for its nodes.";
 
 /// What other sentinels send besides [`DISCOVERY_COMMANDS`].
@@ -57,10 +57,14 @@ impl Sentinel {
     }
 
     /// Returns whether nothing but the address of a client keeps it from changing this sentinel. Nodes without a password that
-    /// are not at a loopback address have had their protected mode turned off.
+    /// are not at a loopback address, and do not refuse this sentinel, have had their protected mode turned off.
     #[must_use]
     pub fn is_protected(&self) -> bool {
-        let is_open = |group: &Group| !group.primary().addr.ip().is_some_and(is_loopback);
+        let is_open = |group: &Group| {
+            let primary = group.primary();
+            !primary.addr.ip().is_some_and(|ip| is_loopback(ip) || ip.is_unspecified())
+                && primary.cmd.refusal().is_none()
+        };
         let has_open_nodes = !self.groups.is_empty() && self.groups.values().all(|group| is_open(group));
         match self.protection() {
             Protection::LikeNodes => self.node_passwords().next().is_none() && !has_open_nodes,
@@ -74,12 +78,16 @@ impl Sentinel {
     }
 
     /// Returns the error for a command that this client may not send although the user `default` has no password.
-    pub(crate) fn refusal_of_change(&self, session: &Session, command: &str) -> Option<&'static str> {
+    pub(crate) fn refusal_of_change(
+        &self,
+        session: &Session,
+        command: &str,
+        args: &[Vec<u8>],
+    ) -> Option<&'static str> {
         let is_listed = |name: &&str| {
             command.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('|'))
         };
         if self.protection() != Protection::LikeNodes
-            || session.has_node_password
             || *session.user.name != *DEFAULT
             || DISCOVERY_COMMANDS.iter().any(is_listed)
         {
@@ -90,8 +98,17 @@ impl Sentinel {
         if ELECTION_COMMANDS.contains(&command) && ip.is_some_and(|ip| self.has_peer_at(ip)) {
             return None;
         }
+        let name = args.get(2).filter(|_| command.starts_with("sentinel|") && command != "sentinel|reset");
+        let named = name.and_then(|name| self.group_named(str::from_utf8(name).ok()?));
+        let has_sent = |own: &String| session.node_passwords.contains(&hash(own));
         if self.node_passwords().next().is_some() {
-            return Some(NEEDS_PASSWORD);
+            // A command that names no group with a password can change all of them.
+            let is_allowed = match named.and_then(|group| group.settings.auth_pass.as_ref()) {
+                Some(own) => has_sent(own),
+                None if ELECTION_COMMANDS.contains(&command) => self.node_passwords().any(has_sent),
+                None => self.node_passwords().all(has_sent),
+            };
+            return (!is_allowed).then_some(NEEDS_PASSWORD);
         }
         (self.is_protected() && ip.is_some_and(|ip| !is_loopback(ip))).then_some(ONLY_LOCAL)
     }
@@ -104,10 +121,13 @@ impl Sentinel {
     /// Admits a client if this is a password of the nodes, and counts as that of this sentinel. Returns whether it does.
     pub(crate) fn try_node_password(&mut self, session: SessionId, password: &[u8]) -> bool {
         // Hashes are compared, so that the time reveals nothing.
-        let is_given = |own: &String| Password::of(&lossless::bytes(own)) == Password::of(password);
-        let is_valid = self.protection() == Protection::LikeNodes && self.node_passwords().any(is_given);
-        if let Some(session) = self.sessions.all.get_mut(&session) {
-            session.has_node_password |= is_valid;
+        let given = Password::of(password);
+        let is_valid =
+            self.protection() == Protection::LikeNodes && self.node_passwords().any(|own| hash(own) == given);
+        if let Some(session) = self.sessions.all.get_mut(&session).filter(|_| is_valid)
+            && !session.node_passwords.contains(&given)
+        {
+            session.node_passwords.push(given);
         }
         is_valid
     }
@@ -116,6 +136,10 @@ impl Sentinel {
     pub(crate) fn password_of_group<'a>(&self, group: &'a Group) -> Option<&'a String> {
         group.settings.auth_pass.as_ref().filter(|_| self.protection() == Protection::LikeNodes)
     }
+}
+
+fn hash(password: &str) -> Password {
+    Password::of(&lossless::bytes(password))
 }
 
 /// The client of a Unix socket has no IP address.

@@ -126,7 +126,7 @@ impl Sentinel {
             s.name.clear();
             s.proto = Proto::Resp2;
             s.authenticated = user.is_open();
-            s.has_node_password = false;
+            s.node_passwords.clear();
             s.user = user;
             s.quiet = ReplyMode::No;
             s.no_evict = false;

@@ -166,7 +166,7 @@ impl Sentinel {
         let command = resolve(call)?;
         let full = command.full_name();
         check_arity(command.spec, &full, call.args)?;
-        if let Some(error) = self.refusal_of_change(s, &full).filter(|_| !is_public(command)) {
+        if let Some(error) = self.refusal_of_change(s, &full, call.args).filter(|_| !is_public(command)) {
             return Err(error.into());
         }
         self.refusal(call, &full).map_or_else(|| (command.spec.handler)(self, call, r), Err)

@@ -355,3 +355,35 @@ fn stopped_primary_is_named_at_once_although_that_of_another_group_is_silent() {
     }
     assert!(replies.contains("6379"), "{replies}");
 }
+
+#[test]
+fn change_needs_as_much_as_one_of_the_nodes() {
+    let change = |lines: &str, remote: &str, commands: &[&str]| {
+        let mut rig = Rig::start(lines).0;
+        rig.open(2, remote);
+        assert!(rig.send(2, "SENTINEL GET-MASTER-ADDR-BY-NAME m").starts_with('*'), "{lines}");
+        let replies = Vec::from_iter(commands.iter().map(|line| rig.send(2, line)));
+        replies.last().unwrap().split(' ').next().unwrap().trim_end().to_owned()
+    };
+    let (own, other, set) = ("127.0.0.1:5", "10.0.0.9:5", "SENTINEL SET m quorum 1");
+    let at = |host: &str| format!("sentinel monitor m {host} 6379 2");
+    let secret = format!("{}\nsentinel auth-pass m one", at("10.0.0.1"));
+    let two = format!("{secret}\nsentinel monitor n 10.0.0.2 6379 2\nsentinel auth-pass n two");
+    for (lines, remote, commands, refusal) in [
+        (at("127.0.0.1"), own, &[set][..], None),
+        (at("127.0.0.1"), other, &[set], Some("-DENIED")),
+        (at("0.0.0.0"), other, &[set], Some("-DENIED")),
+        (at("127.0.0.1") + "\nprotected-mode no", other, &[set], None),
+        (at("10.0.0.1"), other, &[set], None),
+        (secret.clone(), own, &[set], Some("-NOAUTH")),
+        (secret.clone(), other, &["AUTH wrong", set], Some("-NOAUTH")),
+        (secret, other, &["AUTH one", set], None),
+        (two.clone(), other, &["AUTH two", set], Some("-NOAUTH")),
+        (two.clone(), other, &["AUTH one", set], None),
+        (two.clone(), other, &["AUTH one", "ACL SETUSER x"], Some("-NOAUTH")),
+        (two, other, &["AUTH one", "AUTH two", "ACL SETUSER x"], None),
+    ] {
+        let reply = change(&lines, remote, commands);
+        assert_eq!(reply.starts_with('-').then_some(&*reply), refusal, "{lines}: {commands:?}");
+    }
+}

@@ -521,3 +521,22 @@ fn servers_without_settings_share_a_directory_and_keep_their_own_writes() {
     }
     assert_eq!([1, 0].map(start).map(|server| server.connect().command("GET k")), ["second", "first"]);
 }
+
+#[test]
+fn line_that_is_added_after_a_crash_hides_no_write_of_the_default_file() {
+    for added in [["--appendonly", "yes"], ["--save", "900 1"]] {
+        let named = ["--dbfilename", "mine.rdb"];
+        let mut server = Server::start("added-line", &named);
+        assert_eq!(["SET a 1", "SAVE"].map(|line| server.connect().command(line)), ["OK"; 2]);
+        // The times of files are coarse.
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        assert_eq!(server.connect().command("SET b 2"), "OK");
+        server.process.kill();
+        let mut server = Server::start_in(server.dir.clone(), &[named, added].concat());
+        assert_eq!(server.connect().command("MGET a b"), "1 2", "{added:?}");
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        let server = Server::start_in(server.stop(), &[named, added].concat());
+        assert_eq!(server.connect().command("MGET a b"), "1 2", "{added:?}");
+        assert_eq!(server.connect().command("CONFIG GET appendonly").ends_with("yes"), added[1] == "yes");
+    }
+}

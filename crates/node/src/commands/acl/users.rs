@@ -83,12 +83,13 @@ fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.logs_users() && name != DEFAULT {
         User::from_words(name, &user.words(), surroundings)
             .map_err(|why| Error::new(format!("ERR These rules cannot be replicated: {why}")))?;
-        ctx.log_users(vec![(subject, text_of(Some(&user)))]);
+        ctx.log_changes(vec![(subject, text_of(Some(&user)))]);
     } else if ctx.node.config.replicate_users && *ctx.session.name != *FILE_FOLLOWER.as_bytes() {
         ctx.node.note_change(subject);
     }
     ctx.node.clients.users.put(user);
     ctx.node.adopt_users([name], ctx.outs);
+    ctx.log_noted_changes();
     ctx.adopt_own_user();
     ctx.reply().ok();
     Ok(())
@@ -104,7 +105,7 @@ fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let removed = names.iter().filter(|name| ctx.node.clients.users.get(name).is_some()).count();
     if ctx.node.logs_users() {
         // Also the users that this node lacks: the files of others may define them.
-        ctx.log_users(names.iter().map(|name| (Subject::user(name), text_of(None))).collect());
+        ctx.log_changes(names.iter().map(|name| (Subject::user(name), text_of(None))).collect());
     }
     names.iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
     ctx.node.adopt_users(names, ctx.outs);
@@ -114,8 +115,17 @@ fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 impl Ctx<'_> {
-    /// Logs the new values of users. The reply waits for the commit, like that of a write.
-    fn log_users(&mut self, values: Vec<(Subject, String)>) {
+    /// Logs the directives that the command has changed, or the user `default`, unless its reply could then wait for long. In
+    /// that case they are logged later, because an operator may need the command to repair the group.
+    pub(crate) fn log_noted_changes(&mut self) {
+        let values = self.node.take_changes_to_commit();
+        if !values.is_empty() {
+            self.log_changes(values);
+        }
+    }
+
+    /// Logs the new values of users or directives. The reply waits for the commit, like that of a write.
+    fn log_changes(&mut self, values: Vec<(Subject, String)>) {
         self.node.log_settings(values, self.session.db);
         self.no_effect();
         self.node.log.dirty += 1;
