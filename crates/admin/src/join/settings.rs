@@ -203,6 +203,11 @@ impl Settings {
                 settings.values.push((name, value.clone()));
             }
         }
+        // The other values arrive through the log. With `auto`, this node would begin quorum commit as the primary.
+        let is = |config: &Fields, value: &str| config.get("quorum-commit").is_some_and(|own| own == value);
+        if is(theirs, "no") && is(ours, "auto") {
+            settings.values.push(("quorum-commit", "no".to_owned()));
+        }
         let [user, password] =
             ["masteruser", "masterauth"].map(|name| value_of(theirs, Directive::find(name)?).cloned());
         settings.replication_user = user.filter(|user| !user.is_empty()).zip(password);
@@ -412,7 +417,7 @@ mod tests {
         };
         assert_eq!(copied("crash-memcheck-enabled"), "maxmemory");
         assert_eq!(copied("dual-channel-replication-enabled"), "maxmemory repl-backlog-size");
-        assert_eq!(copied("quorum-commit"), "activedefrag maxmemory repl-backlog-size");
+        assert_eq!(copied("quorum-commit"), "activedefrag maxmemory quorum-commit repl-backlog-size");
     }
 
     #[test]

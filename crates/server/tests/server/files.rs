@@ -540,3 +540,17 @@ fn line_that_is_added_after_a_crash_hides_no_write_of_the_default_file() {
         assert_eq!(server.connect().command("CONFIG GET appendonly").ends_with("yes"), added[1] == "yes");
     }
 }
+
+#[test]
+fn password_that_is_edited_after_a_rewrite_takes_effect() {
+    let dir = directory("edited-password");
+    let file = dir.join("tanist.conf");
+    std::fs::write(&file, "requirepass former\n").unwrap();
+    let start = |dir| Server::start_with(super::program().arg(&file), dir, &[]);
+    let mut server = start(dir.clone());
+    let mut client = server.connect();
+    assert_eq!(["AUTH former", "CONFIG REWRITE"].map(|line| client.command(line)), ["OK"; 2]);
+    let dir = server.stop();
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("former", "later")).unwrap();
+    assert_eq!(start(dir).connect().command("AUTH later"), "OK");
+}

@@ -134,7 +134,15 @@ impl Node {
         let included: Vec<User> =
             lines.filter_map(|line| User::from_line(&line.args, context).ok()).collect();
         // `acl-pubsub-default` may have changed since the start, so the line is compared as the next start will read it.
-        let changed = users.iter().filter(|user| !included.contains(user)).map(|user| (**user).clone());
+        // A line for `default` would hide a later edit of `requirepass`.
+        let implied = Users::new(&self.config.requirepass);
+        let is_implied = |user: &User| {
+            *user == **implied.default() && included.iter().all(|other| other.name != user.name)
+        };
+        let changed = users
+            .iter()
+            .filter(|user| !included.contains(user) && !is_implied(user))
+            .map(|user| (**user).clone());
         let deleted = included.iter().filter(|user| users.get(&user.name).is_none());
         let all = changed.chain(deleted.map(|user| User::without_permissions(&user.name, false)));
         all.map(|user| UserLine::new([vec![user.name.to_vec()], user.words()].concat())).collect()
