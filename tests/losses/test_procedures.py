@@ -1,11 +1,13 @@
 """Procedures that resemble a mix-up of groups, and that a sealed group id must not obstruct."""
 
+import pytest
+
 from tests.lab.faults import crash, start
 from tests.lab.processes import wait
 from tests.lab.site import PORT, agree, replica_of
 
 from .checks import happens, has, named, prevented, untouched, write
-from .scenario import MARKS, backup_of, restore
+from .scenario import MARKS, SNAPSHOTS, backup_of, restore
 
 pytestmark = MARKS
 
@@ -31,6 +33,41 @@ def test_nodes_are_pointed_at_a_dead_primary_and_back(site):
     agree([b, c], sentinels)
     start(a)
     prevented([a, b, c], sentinels, early, later)
+
+
+def test_sentinels_follow_a_manual_failover_with_auto(site):
+    (a, b, c), sentinels, early = site.group("quorum-commit auto")
+    b.await_field("tanist_quorum_members", 3)
+    crash(a)
+    later = write(agree([b, c], sentinels), "later")
+    start(a)
+    primary = agree([a, b, c], sentinels)
+    write(primary, "later", [a])
+    a.order("REPLICAOF", "NO", "ONE")
+    wait("the detachment", lambda: all("+foreign-master" in sentinel.log() for sentinel in sentinels))
+    for node in (c if primary is b else b, primary):
+        node.order("REPLICAOF", a.host, PORT)
+    assert agree([a, b, c], sentinels) is a
+    a.await_field("tanist_quorum_members", 3)
+    third = write(a, "third")
+    crash(a)
+    prevented([b, c], sentinels, early, later, third)
+
+
+@pytest.mark.parametrize("backlog", ["16kb", "100mb"])
+def test_restarted_replica_does_not_show_a_key_that_was_deleted_meanwhile(site, backlog):
+    lines = (f"repl-backlog-size {backlog}", "repl-diskless-sync-delay 2")
+    (a, b, c), sentinels, early = site.group("quorum-commit auto", *SNAPSHOTS, *lines)
+    c.await_field("tanist_quorum_members", 3)
+    c.shut_down()
+    a.await_field("tanist_quorum_members", 2)
+    for _ in range(200):
+        a.order("SET", "padding", "x" * 200_000)
+    assert a.call("DEL", *early) == len(early)
+    later = write(a, "later")
+    c.start()
+    assert wait("a read", lambda: "old" if has(c, early) else has(c, later) and "new", interval=0) == "new"
+    prevented([a, b, c], sentinels, later)
 
 
 def test_primary_imports_the_data_of_redis(site):

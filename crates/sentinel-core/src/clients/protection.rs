@@ -57,13 +57,14 @@ impl Sentinel {
     }
 
     /// Returns whether nothing but the address of a client keeps it from changing this sentinel. Nodes without a password that
-    /// are not at a loopback address, and do not refuse this sentinel, have had their protected mode turned off.
+    /// are not at a loopback address, and have served this sentinel, have had their protected mode turned off.
     #[must_use]
     pub fn is_protected(&self) -> bool {
         let is_open = |group: &Group| {
             let primary = group.primary();
             !primary.addr.ip().is_some_and(|ip| is_loopback(ip) || ip.is_unspecified())
                 && primary.cmd.refusal().is_none()
+                && group.nodes.values().any(|node| node.info.role.is_some())
         };
         let has_open_nodes = !self.groups.is_empty() && self.groups.values().all(|group| is_open(group));
         match self.protection() {

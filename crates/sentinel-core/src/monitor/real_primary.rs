@@ -3,7 +3,7 @@
 //!
 //! If this sentinel has never seen the configured primary in that role, it switches at once. If it has,
 //! another sentinel's failover may be running, so the change must last for a while. An established primary
-//! that follows a node outside the group counts as down, as in Redis.
+//! that follows a node outside the group counts as down, as in Redis, unless that node has the data of the group.
 
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Addr;
@@ -59,6 +59,13 @@ fn is_established(g: &Group) -> bool {
     g.primary().confirmed_run.is_some()
 }
 
+/// Returns whether the configured primary copies a node with the id of the group. An operator has then detached that node, and
+/// made it the primary by hand.
+fn follows_detached_node(g: &Group) -> bool {
+    let info = &g.primary().info;
+    info.link_up && g.identity.sealed().zip(info.identity).is_some_and(|(own, its)| own.group == its.group)
+}
+
 /// Returns false for the primary of an epoch before that of our configuration. Only Tanist nodes report their
 /// epoch.
 fn is_current(g: &Group, ix: NodeIx) -> bool {
@@ -100,10 +107,11 @@ impl Sentinel {
         let vote_requested = g.ballot.was_asked(now, timing::REPAIR_DELAY);
         let settled = !established
             || !vote_requested && now.since(g.primary().placement.role_since) >= timing::REPAIR_DELAY;
+        let may_move = !established || follows_detached_node(g);
         match end {
             End::Primary(ix) if settled && is_current(g, ix) => self.monitor_instead(g, ix, &chain),
             End::Silent(ix) if settled && self.is_lost(g, &chain, ix) => self.monitor_instead(g, ix, &chain),
-            End::Unknown(addr) if !established && self.embedded.is_none() && self.is_alone(g, &chain) => {
+            End::Unknown(addr) if may_move && self.embedded.is_none() && self.is_alone(g, &chain) => {
                 self.try_address(g, addr)
             }
             _ => {}

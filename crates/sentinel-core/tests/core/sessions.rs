@@ -1,5 +1,7 @@
 //! Sessions: admission, closing, errors, limits and counters.
 
+use std::collections::VecDeque;
+use tanist_resp::{Decoder, Value};
 use tanist_sentinel_core::{Config, Input, LinkLoss, Output, ProcessInfo, Sentinel, SessionId, Usage};
 use tanist_types::{Mono, Now};
 
@@ -43,6 +45,27 @@ impl Rig {
             _ => String::new(),
         };
         self.outputs(input).into_iter().map(text).collect()
+    }
+
+    /// Accepts the connections to a port, and replies to their commands.
+    fn answer_as_primary(&mut self, outputs: Vec<Output>, served: u16) {
+        let (mut outputs, ip) = (VecDeque::from(outputs), [10, 0, 0, 1].into());
+        while let Some(output) = outputs.pop_front() {
+            match output {
+                Output::Connect { link, port, .. } if port == served => {
+                    outputs.extend(self.outputs(Input::LinkUp { link, remote: ip, local: ip }));
+                }
+                Output::Send { link, bytes } => {
+                    let mut decoder = Decoder::new();
+                    decoder.feed(&bytes);
+                    while let Ok(Some(_)) = decoder.next() {
+                        let value = Value::Bulk(b"role:master\r\n".as_slice().into());
+                        outputs.extend(self.outputs(Input::LinkReply { link, value }));
+                    }
+                }
+                _ => {}
+            }
+        }
     }
 
     fn open(&mut self, session: u64, remote: &str) -> String {
@@ -359,7 +382,8 @@ fn stopped_primary_is_named_at_once_although_that_of_another_group_is_silent() {
 #[test]
 fn change_needs_as_much_as_one_of_the_nodes() {
     let change = |lines: &str, remote: &str, commands: &[&str]| {
-        let mut rig = Rig::start(lines).0;
+        let (mut rig, outputs) = Rig::start(lines);
+        rig.answer_as_primary(outputs, 6379);
         rig.open(2, remote);
         assert!(rig.send(2, "SENTINEL GET-MASTER-ADDR-BY-NAME m").starts_with('*'), "{lines}");
         let replies = Vec::from_iter(commands.iter().map(|line| rig.send(2, line)));
@@ -375,6 +399,7 @@ fn change_needs_as_much_as_one_of_the_nodes() {
         (at("0.0.0.0"), other, &[set], Some("-DENIED")),
         (at("127.0.0.1") + "\nprotected-mode no", other, &[set], None),
         (at("10.0.0.1"), other, &[set], None),
+        (at("10.0.0.1").replace("6379", "7000"), other, &[set], Some("-DENIED")),
         (secret.clone(), own, &[set], Some("-NOAUTH")),
         (secret.clone(), other, &["AUTH wrong", set], Some("-NOAUTH")),
         (secret, other, &["AUTH one", set], None),
