@@ -486,7 +486,8 @@ impl Node {
         } else {
             let lacks_data =
                 traits.uses_data() && self.repl.lacks_first_copy(&self.config) && self.data.total_keys() == 0;
-            lacks_data.then_some(NO_DATA_YET)
+            // A script that allows stale data runs, and its commands get the error above.
+            (lacks_data && !self.is_stale()).then_some(NO_DATA_YET)
         }
     }
 

@@ -15,6 +15,7 @@ use crate::command::{Command, Family, Flags};
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::Outputs;
+use crate::replication::Upstream;
 use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_config::choice::ReplicaReads;
@@ -80,7 +81,9 @@ impl Node {
             || self.repl.role.upstream().is_some_and(|up| up.link.is_streaming() && up.answers_reads());
         // A reply that waits for a commit cannot be replaced by an error any more.
         let is_linearizable = self.repl.settings.replica_reads == ReplicaReads::Linearizable;
-        let must_ask = is_linearizable || change > reads.committed() && (!is_linked() || reads.is_overdue());
+        let must_ask = is_linearizable
+            || change > reads.committed() && (!is_linked() || reads.is_overdue())
+            || self.awaits_missed_writes();
         if must_ask {
             session.read.get_or_insert(ReadTicket { request: reads.next_number(), attempts: 0 });
         }
@@ -95,6 +98,14 @@ impl Node {
         }
         self.commit.observe(change);
         Verdict::Pass
+    }
+
+    /// Returns whether reads wait for the writes that this replica has missed while it was away, which may be those of days.
+    fn awaits_missed_writes(&self) -> bool {
+        let catches_up = |up: &Upstream| up.answers_reads() && up.catches_up(self.log.end());
+        self.config.replica_reads == ReplicaReads::Auto
+            && (!self.repl.reads.has_had_primary || self.repl.role.upstream().is_some_and(catches_up))
+            && !self.config.accepts_stale_reads()
     }
 
     /// Returns what happens to a session whose request has no answer yet.

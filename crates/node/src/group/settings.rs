@@ -1,6 +1,6 @@
 //! Keeps the replicated directives and users of this node and of its log the same (see [`crate::group_settings`]).
 
-use crate::clients::acl::{User, surroundings};
+use crate::clients::acl::{DEFAULT, User, surroundings};
 use crate::group_settings::{Change, Kind, Logged, Source, Subject, is_later, text_of};
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
@@ -103,10 +103,10 @@ impl Node {
 
     #[cold]
     fn align_settings(&mut self, now: Now, outs: &mut Outputs) {
-        let is_current = self.repl.role.upstream().is_some_and(|up| {
-            let has_all = up.primary_state().is_none_or(|primary| self.log.end() >= primary.end);
-            up.link.is_streaming() && !up.copies_back() && has_all
-        });
+        let is_current =
+            self.repl.role.upstream().is_some_and(|up| {
+                up.link.is_streaming() && !up.copies_back() && !up.catches_up(self.log.end())
+            });
         self.take_logged_settings(if is_current { Source::Primary } else { Source::Past }, now, outs);
         if is_current {
             self.group_settings.unlogged.clear();
@@ -259,12 +259,24 @@ impl Node {
         }
     }
 
+    /// Keeps the present passwords of `default` if the log has none, and this node's files have one. Other hosts may reach this
+    /// node although they cannot reach its primary.
+    fn with_own_password(&self, mut user: User) -> User {
+        let line = self.group_settings.lines.get(&Subject::DefaultUser);
+        let is_open = line.is_none_or(|rules| rules.split(' ').any(|rule| rule == "nopass"));
+        if *user.name == *DEFAULT && user.no_password && !is_open {
+            let own = self.clients.users.default();
+            (user.no_password, user.passwords) = (own.no_password, own.passwords.clone());
+        }
+        user
+    }
+
     /// A user with a rule that is invalid here cannot log in: without the rule, it might have more permissions than intended.
     fn put_user(&mut self, name: &[u8], value: &str, outs: &mut Outputs) {
         let rules = split(value.as_bytes()).unwrap_or_default();
         match User::from_words(name, &rules, surroundings(&self.table, &self.config)) {
             Ok(_) if rules.is_empty() => _ = self.clients.users.remove(name),
-            Ok(user) => _ = self.clients.users.put(user),
+            Ok(user) => _ = self.clients.users.put(self.with_own_password(user)),
             Err(why) => {
                 let shown = String::from_utf8_lossy(name);
                 outs.log(

@@ -199,15 +199,18 @@ fn connected_replica_stays_stored_while_others_come_and_go() {
 
 #[test]
 fn replica_of_redis_gets_the_snapshot_of_the_version_that_it_reports() {
-    for (version, format) in [("8.8.0", "REDIS0014"), ("7.2.4", "REDIS0011")] {
+    for (version, format) in [("8.8.0", "REDIS0014"), ("7.2.4", "REDIS0010")] {
         let (mut w, c) = primary(&[]).with_client();
         w.run(c, "XADD stream IDMP producer id * f v");
         let link = w.connect();
         w.raw(link, &encode(&["REPLCONF listening-port 7001 capa eof capa psync2", "PSYNC ? -1"]));
-        let asked = w.outs.drain().find_map(|output| match output {
-            Output::Exchange { number, port: 7001, .. } => Some(number),
-            _ => None,
-        });
+        let mut asked = None;
+        for output in Vec::from_iter(w.outs.drain()) {
+            match output {
+                Output::Exchange { number, port: 7001, .. } => asked = Some(number),
+                other => w.outs.push(other),
+            }
+        }
         let bytes = encode(&[&format!("server redis version {version}")]);
         w.step(Input::Exchanged { number: asked.expect("a request"), bytes });
         let snapshot = String::from_utf8_lossy(&w.received_by(link)).into_owned();

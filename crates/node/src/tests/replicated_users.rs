@@ -71,6 +71,18 @@ fn password_of_default_reaches_the_replicas() {
 }
 
 #[test]
+fn primary_without_a_password_does_not_open_a_replica_whose_file_has_one() {
+    let mut c = Group::replicated(2);
+    configure(&mut c.members[1].world.node, "user default on >own ~* +@all");
+    c.run(0, "ACL SETUSER default -flushall");
+    let replica = &mut c.members[1].world;
+    let session = replica.connect();
+    assert!(replica.run(session, "GET a").starts_with("-NOAUTH"));
+    assert_eq!(replica.run(session, "AUTH own"), "OK");
+    assert!(replica.run(session, "FLUSHALL").starts_with("-NOPERM"));
+}
+
+#[test]
 fn same_commands_can_be_sent_to_every_node() {
     let mut c = Group::replicated(2);
     for line in ["ACL SETUSER app on >old", "ACL SETUSER app >new", "ACL SETUSER app <old +get (~b +set)"] {

@@ -189,6 +189,11 @@ impl Upstream {
         self.connection.as_ref()?.primary
     }
 
+    /// Returns whether a log with this end lacks entries that the other node had when it accepted the connection.
+    pub(crate) fn catches_up(&self, end: LogPos) -> bool {
+        self.primary_state().is_some_and(|primary| end < primary.end)
+    }
+
     /// Returns whether the role of the node at the other end is that of a Tanist primary.
     pub(crate) fn leads_to_tanist_primary(&self) -> bool {
         self.primary_state().is_some_and(|state| state.sender == Sender::Primary)

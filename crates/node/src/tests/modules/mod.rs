@@ -60,6 +60,7 @@ fn commands_exist_only_on_request_and_values_outlast_them() {
 #[test]
 fn replica_without_the_commands_gets_the_values_by_snapshot_and_by_log() {
     let mut group = Group::new(2);
+    group.run(1, "CONFIG SET replicate-settings no");
     for line in ["CONFIG SET json-commands yes bloom-commands yes", "JSON.SET old $ {}", "BF.ADD f a"] {
         group.run(0, line);
     }
