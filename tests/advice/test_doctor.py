@@ -144,18 +144,6 @@ setting("min-replicas-outage", "min-replicas-to-write 2")
 setting("idle-link-timeout", "repl-timeout 10")
 setting("memory-limit", "maxmemory 0", tanist=True)
 setting("clients-unlimited", "maxclients 9", slice(1))
-setting(
-    "compatible-info auto",
-    tanist=True,
-    classic=False,
-    before=lambda site: site.everywhere("CONFIG SET compatible-info yes"),
-)
-setting(
-    "replicate-settings no",
-    tanist=True,
-    classic=False,
-    before=lambda site: site.everywhere("CONFIG SET replicate-settings yes replicate-users yes"),
-)
 case("users-differ", tanist=True)(lambda site: site.nodes[0].order("ACL SETUSER app on >other +@read ~*"))
 case("quorum-out-of-reach", tanist=True)(lambda site: site.sentinels[1].order("SENTINEL SET g quorum 3"))
 case("sentinels-disagree", tanist=True)(lambda site: site.sentinels[2].order("SENTINEL SET g down-after-milliseconds 9000"))

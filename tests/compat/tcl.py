@@ -56,7 +56,7 @@ ALL_UNITS = UNITS + CLUSTER_UNITS
 
 # Settings that the suite expects but that have changed since: in Redis 7.2 small sets are listpacks, in
 # Valkey 8 memory is freed in the background. The suite also relies on a single thread: commands of one client
-# are read before later ones of another.
+# are read before later ones of another. It also expects a new server to run its first commands without a wait for a group.
 CONFIG = {
     "set-max-listpack-entries": "0",
     "lazyfree-lazy-eviction": "no",
@@ -65,6 +65,7 @@ CONFIG = {
     "lazyfree-lazy-user-del": "no",
     "lazyfree-lazy-user-flush": "no",
     "io-threads": "1",
+    "quorum-commit": "no",
 }
 # The settings of runtest-cluster, and a single thread.
 CLUSTER_CONFIG = ["cluster-enabled yes", "appendonly yes", "enable-protected-configs yes", "enable-debug-command yes", "io-threads 1"]

@@ -16,9 +16,9 @@ SNAPSHOTS = ("appendonly no", "save 3600 1")
 
 
 class Scenario(Site):
-    """`findings` says where the checks have found the keys."""
+    """Its groups have no quorum commit unless a test turns it on. `findings` says where the checks have found the keys."""
 
-    lines = ("dir data", *Site.lines, "appendonly yes", "appendfsync always")
+    lines = ("dir data", *Site.lines, "appendonly yes", "appendfsync always", "quorum-commit no")
     timeouts = {"down-after-milliseconds": 3000, "failover-timeout": 5000}
     has_hosts = True
 

@@ -173,6 +173,8 @@ def test_last_sentinel_names_the_last_member(site):
     for count, node, sentinel in ((2, c, sentinels[2]), (1, b, sentinels[1])):
         node.shut_down()
         a.await_field("tanist_quorum_members", count)
+        # The field shows the list before it is committed.
+        write(a, "shrunk")
         crash(sentinel)
     assert not happens(lambda: named(sentinels[0]) != a.host)
     prevented([a], sentinels[:1], early)

@@ -108,7 +108,7 @@ def test_backup_is_restored_on_a_removed_host_that_has_rejoined(site):
     d.insist("TANIST", "RESTORE", "FROM", a.host, PORT)
     d.await_field("master_link_status", "up")
     third = write(a, "third", [d])
-    restore(d, backup)
+    restore(d, backup, "--replace-group")
     d.start()
     recoverable([a, b, c, d], sentinels, later, third)
 

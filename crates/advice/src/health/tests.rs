@@ -645,6 +645,12 @@ fn differences_between_nodes_are_warnings() {
     assert!(skipped.starts_with("10.0.0.2:6379 has skipped commands"), "{skipped}");
     let stored = warnings(["a", "a"], |g| set(g, 0, "appendonly", "no"));
     assert!(stored.starts_with("10.0.0.1:6379: appendonly is 'no', but 'yes' on a replica"), "{stored}");
+    let upgrade = warnings(["a", "a"], |g| {
+        set(g, 0, "appendonly", "no");
+        info(g, 0).process.tanist_version = Some("0.3.0".into());
+        info(g, 1).process.tanist_version = Some("0.4.0".into());
+    });
+    assert!(!upgrade.contains("appendonly"), "{upgrade}");
     let settings = warnings(["a", "a"], |g| {
         for (name, here, there) in [
             ("appendonly", "no", "no"),

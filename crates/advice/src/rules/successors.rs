@@ -186,8 +186,12 @@ fn users_differ(case: &Case<'_>, found: &mut Found) {
 
 fn settings_differ(case: &Case<'_>, found: &mut Found) {
     case.pairs().for_each(|(primary, replica)| lacks_memory(primary, replica, found));
-    let is_compared =
-        |(primary, replica): &(&Node, &Node)| !primary.is_config_hidden && !replica.is_config_hidden;
+    let is_compared = |(primary, replica): &(&Node, &Node)| {
+        let versions = [primary, replica].map(|node| node.info()?.process.tanist_version.as_ref());
+        // The defaults may differ until an upgrade ends, and a fix would turn one into a choice.
+        let is_upgrading = matches!(versions, [Some(one), Some(other)] if one != other);
+        !primary.is_config_hidden && !replica.is_config_hidden && !is_upgrading
+    };
     for (primary, replica) in case.pairs().filter(is_compared) {
         // A replica without a priority may have another purpose, but must not evict if it is the last resort.
         let matters = |name: &&str| match replica.config.replica_priority > 0 || case.deployment.is_cluster {

@@ -39,9 +39,11 @@ use target::{Target, reach};
 /// to a running group or cluster, after it has checked the archive, shown its plan, asked, and set the present data aside.
 /// Stop the writing applications first. With --into, it starts a new local group instead.
 ///
-/// With --config, it gives a snapshot or an append-only file to a stopped node: the primary, a replica or a new one. At its
-/// next start the node becomes the primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later
-/// writes are lost. Without such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
+/// With --config, it gives a snapshot or an append-only file to a stopped node of a group. At its next start the node becomes
+/// the primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later writes are lost. A healthy
+/// group with quorum commit ignores a node with a new disk, so let that node join first.
+///
+/// Without Tanist sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("node_files").multiple(true).args(["config", "directives"]).conflicts_with_all(["recovery", "into", "Place"]))]
 pub(crate) struct Restore {
