@@ -216,7 +216,6 @@ fn serve(
     }
     node.check_before_loading()?;
     let source = run_blocking(tanist_storage::find(&Os, node.config(), node.preferred_snapshots()))?;
-    crate::files::make_private(node.config());
     let unused = tanist_node::Location::of(node.config());
     if !node.config().appendonly && unused.manifest.exists() {
         tracing::warn!(
@@ -369,6 +368,8 @@ async fn load_files(host: &FileThread<'_>, mut source: Source, is_restore: bool)
         Source::Files(manifest) => SkippedSnapshot::find(&Os, &config, manifest).await,
         Source::Snapshot => None,
     };
+    // This changes the times of the files, which the decisions above have needed.
+    crate::files::make_private(&config);
     tanist_storage::load(host, source).await?;
     if let Some(snapshot) = skipped {
         snapshot.keep_if_needed(host).await;

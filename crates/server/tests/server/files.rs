@@ -554,3 +554,26 @@ fn password_that_is_edited_after_a_rewrite_takes_effect() {
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("former", "later")).unwrap();
     assert_eq!(start(dir).connect().command("AUTH later"), "OK");
 }
+
+#[test]
+fn placed_snapshot_replaces_the_default_file_unless_writes_have_followed() {
+    let other = Server::start("placed-source", &[]);
+    assert_eq!(["SET k backup", "SAVE"].map(|line| other.connect().command(line)), ["OK"; 2]);
+    for (is_followed, value) in [(false, "backup"), (true, "later")] {
+        let mut server = Server::start("placed", &[]);
+        let snapshot = server.dir.join("dump.rdb");
+        assert_eq!(server.connect().command("SET k own"), "OK");
+        await_later_time();
+        fs::copy(other.dir.join("dump.rdb"), &snapshot).unwrap();
+        fs::set_permissions(&snapshot, Permissions::from_mode(0o644)).unwrap();
+        await_later_time();
+        if is_followed {
+            assert_eq!(server.connect().command("SET k later"), "OK");
+        }
+        for _ in 0..2 {
+            server.process.kill();
+            server = Server::start_in(server.dir.clone(), &[]);
+            assert_eq!(server.connect().command("GET k"), value, "{}", server.log());
+        }
+    }
+}

@@ -77,10 +77,15 @@ async fn placed_snapshot(
     }
     let path = lossless::path(&config.dbfilename);
     let head = Head::read(fs, &path).await?;
+    let file = fs.metadata(&path).await?;
     let is_placed = match stored.files.snapshots.checksums() {
-        Some(_) => stored.files.snapshots.is_backup(head.checksum),
+        // `redis-cli --rdb` writes such a file beside a running node, whose later writes it lacks.
+        Some(_) => {
+            stored.files.snapshots.is_backup(head.checksum)
+                && file.changed > last_times(fs, location, manifest).await?.0
+        }
         None => {
-            last_write_before(fs, &fs.metadata(&path).await?, location, manifest).await?.is_some()
+            last_write_before(fs, &file, location, manifest).await?.is_some()
                 && matches!(Ending::find(fs, location, manifest).await?, Ending::Foreign)
         }
     };
@@ -155,14 +160,24 @@ async fn last_write_before(
     location: &Location,
     manifest: &Manifest,
 ) -> io::Result<Option<SystemTime>> {
+    let (modified, changed) = last_times(fs, location, manifest).await?;
+    // A copy of the whole volume, or a change of its owner, has changed the snapshot too.
+    let is_untouched = snapshot.changed <= snapshot.modified.map(|at| at + SAVE_STEP);
+    Ok(modified.filter(|_| snapshot.modified > modified && !(is_untouched && changed > snapshot.changed)))
+}
+
+/// Returns the last write to the files of the manifest, and the last change of any kind.
+async fn last_times(
+    fs: &impl FileSystem,
+    location: &Location,
+    manifest: &Manifest,
+) -> io::Result<(Option<SystemTime>, Option<SystemTime>)> {
     let (mut modified, mut changed) = (None, fs.metadata(&location.dir).await?.changed);
     for entry in manifest.files() {
         let file = fs.metadata(&location.path(&entry.name)).await?;
         (modified, changed) = (modified.max(file.modified), changed.max(file.changed));
     }
-    // A copy of the whole volume, or a change of its owner, has changed the snapshot too.
-    let is_untouched = snapshot.changed <= snapshot.modified.map(|at| at + SAVE_STEP);
-    Ok(modified.filter(|_| snapshot.modified > modified && !(is_untouched && changed > snapshot.changed)))
+    Ok((modified, changed))
 }
 
 async fn has_data(fs: &impl FileSystem, location: &Location, manifest: &Manifest) -> io::Result<bool> {
