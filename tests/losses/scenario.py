@@ -18,7 +18,7 @@ SNAPSHOTS = ("appendonly no", "save 3600 1")
 class Scenario(Site):
     """Its groups have no quorum commit unless a test turns it on. `findings` says where the checks have found the keys."""
 
-    lines = ("dir data", *Site.lines, "appendonly yes", "appendfsync always", "quorum-commit no")
+    lines = ("dir data", *Site.lines, "appendonly yes", "appendfsync always")
     timeouts = {"down-after-milliseconds": 3000, "failover-timeout": 5000}
     has_hosts = True
 
@@ -30,6 +30,9 @@ class Scenario(Site):
         super().verify()
         print("; ".join(self.findings))
         assert self.findings, "the scenario has checked no keys"
+
+    def node(self, *lines, command=None, **options):
+        return super().node(*["quorum-commit no"] * (not command), *lines, command=command, **options)
 
     def redis(self, *lines, host=None):
         return self.node(*SNAPSHOTS, *lines, command=["redis-server"], host=host)

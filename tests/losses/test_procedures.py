@@ -63,7 +63,7 @@ def test_restarted_replica_does_not_show_a_key_that_was_deleted_meanwhile(site, 
     a.await_field("tanist_quorum_members", 2)
     for _ in range(200):
         a.order("SET", "padding", "x" * 200_000)
-    assert a.call("DEL", *early) == len(early)
+    assert a.call("DEL", *early) == str(len(early))
     later = write(a, "later")
     c.start()
     assert wait("a read", lambda: "old" if has(c, early) else has(c, later) and "new", interval=0) == "new"

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from tests.lab.faults import crash, start
-from tests.lab.processes import wait
+from tests.lab.processes import run, wait
 from tests.lab.site import await_cluster
 
 from .checks import accepts, has, write
@@ -91,9 +91,24 @@ def test_cluster_without_its_replicas_returns_after_a_crash(site):
     time.sleep(2)
     crash(*primaries)
     start(*primaries)
-    wait("all primaries", lambda: all(node.field("tanist_role") == "primary" for node in primaries))
+    wait("all primaries", lambda: all(node.is_primary() for node in primaries))
     assert has(_primary(primaries), keys)
     site.findings.append("the primary has all keys")
+
+
+def test_new_primary_gets_slots_before_its_replica(site):
+    cluster = site.cluster("quorum-commit auto", with_redis_cli=True)
+    cluster[0].await_field("tanist_quorum_in_sync", 2)
+    keys = write(cluster[0], FIRST)
+    [new] = site.cluster_nodes(1, "quorum-commit auto")
+    run("redis-cli", "--cluster", "add-node", new, cluster[0])
+    await_cluster([*cluster, new])
+    slot = cluster[0].call("CLUSTER", "KEYSLOT", keys[0])
+    new.call("CLUSTER", "MIGRATION", "IMPORT", slot, slot)
+    wait("the move", lambda: has(new, keys))
+    new.restart()
+    wait("the keys", lambda: has(new, keys))
+    site.findings.append("the new primary has all keys")
 
 
 def test_spare_takes_over_on_request(site):

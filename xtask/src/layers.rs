@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::shell::{output, root};
 
 /// The modules of `node` from the bottom up. A module may name those of earlier layers and of its own.
-const NODE: &str = "command error keys values, host, location, start_settings, input, output, table, stats, clients, group_settings, config_changes, \
+const NODE: &str = "command error keys values, host, location, start_settings guarantee, input, output, table, stats, clients, group_settings, config_changes, \
     cluster, migration, shutdown, snapshot, log, transfer, set_aside, proxied, commit, replication, scripting, memory, environment, \
     node role group persistence exit, context dispatch commands epilogue invariants shell lib tests";
 

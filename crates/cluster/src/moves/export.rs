@@ -257,7 +257,9 @@ impl Cluster {
 
     fn offer(&mut self, export: &mut Export, store: &dyn Store, now: Now) {
         let all = self.job(export.job).map(|job| job.slots.clone()).unwrap_or_default();
-        let (handover, safety) = (export.handover.clone(), self.safety(store));
+        let (handover, mut safety) = (export.handover.clone(), self.safety(store));
+        // MB6: users of Redis give a new primary its slots first, and its replica later.
+        safety.has_quorum_commit &= !store.may_shrink();
         self.bus.keep(export.link);
         self.send_transfer(
             export.link,

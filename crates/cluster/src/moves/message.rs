@@ -35,8 +35,8 @@ impl Safety {
     /// Returns why a target with this safety would break the promise of a source with quorum commit.
     pub(crate) fn shortfall(self, source: Safety) -> Option<&'static str> {
         match source.has_quorum_commit {
+            true if source.has_replica && !self.has_replica => Some("it has no replica yet"),
             true if !self.has_quorum_commit => Some("it has no quorum commit"),
-            true if source.has_replica && !self.has_replica => Some("it has no replica"),
             true if source.has_file && !self.has_file => Some("it has no append-only file"),
             _ => None,
         }

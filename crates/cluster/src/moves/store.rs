@@ -48,6 +48,9 @@ pub trait Store {
     /// Whether the shard has quorum commit.
     fn has_quorum_commit(&self) -> bool;
 
+    /// Whether it has `quorum-commit auto`, with which a write may have a single copy.
+    fn may_shrink(&self) -> bool;
+
     /// Whether the node has an append-only file.
     fn has_file(&self) -> bool;
 

@@ -212,6 +212,10 @@ impl Store for NodeStore<'_> {
         self.node.log.has_members()
     }
 
+    fn may_shrink(&self) -> bool {
+        self.node.has_auto_members()
+    }
+
     fn has_file(&self) -> bool {
         self.node.config.appendonly
     }

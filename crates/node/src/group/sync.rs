@@ -5,6 +5,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Author, Dataset, Extent, FullSync, LoadPlan, SyncStart, Upstream};
 use crate::set_aside::SourceLog;
+use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{Consistency, Lineage, LinkFault, PrimaryState};
 use tanist_types::{DbIndex, Epoch, LogPos, Now, ReplId};
 
@@ -175,7 +176,7 @@ impl Node {
             None => outs.push(Output::Discard(self.data.replace(loaded.data))),
         }
         self.load_ledger(&loaded.slots, now, outs);
-        if self.repl.election.standing().is_blank() && !up.copies_back() {
+        if !has_log_of_group(self.repl.election.standing()) && !up.copies_back() {
             // A script has given this node its users before its first primary.
             self.forget_settings(|_| true);
         }

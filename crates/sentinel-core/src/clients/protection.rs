@@ -1,6 +1,6 @@
 //! Who may change a sentinel that has no password of its own.
 //!
-//! Whoever changes a sentinel can move the primary or discard writes. So by default that needs as much as changing its nodes,
+//! A client that changes a sentinel can move the primary or discard writes. So by default that needs as much as changing its nodes,
 //! while any client can still ask for the primary.
 
 use super::Session;
