@@ -109,6 +109,12 @@ impl Process {
             .find_map(Option::as_deref)
     }
 
+    /// Whether it is this version of Tanist, and so has the same defaults.
+    #[must_use]
+    pub fn is_this_program(&self) -> bool {
+        self.tanist_version.as_deref() == Some(env!("CARGO_PKG_VERSION"))
+    }
+
     /// Whether it reports a version of Redis before 7, which has no manifest, no hidden directives and no subcommands in its
     /// statistics.
     #[must_use]

@@ -266,7 +266,7 @@ impl Started {
             let is_foreign = self
                 .others
                 .first_mut()
-                .is_some_and(|model| model.client.process().is_ok_and(|own| !own.is_tanist()));
+                .is_some_and(|model| model.client.process().is_ok_and(|own| !own.is_this_program()));
             if let Some(model) = model {
                 settings.remove("silent-after-milliseconds");
                 settings.extend(model.settings);

@@ -47,12 +47,10 @@ const OWN: [&str; 33] = [
     "unixsocket",
 ];
 
-/// The defaults of Redis and Valkey that differ from ours. A server with such a value has not chosen it.
-const OF_BOTH: [(&str, &str); 2] = [("activedefrag", "no"), ("rdb-version-check", "strict")];
-/// Their defaults for the files.
+/// The defaults of Redis and Valkey for the files. A server with all of them has not chosen them.
 const FILES_OF_BOTH: [(&str, &str); 3] =
     [("appendfsync", "everysec"), ("appendonly", "no"), ("save", "3600 1 300 100 60 10000")];
-/// Further ones of Redis, and of Valkey before version 8.
+/// Further defaults of Redis, and of Valkey before version 8, that differ from ours.
 const OF_REDIS: [(&str, &str); 8] = [
     ("hide-user-data-from-log", "no"),
     ("lazyfree-lazy-eviction", "no"),
@@ -93,17 +91,22 @@ pub(super) fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<
     [directive.name].iter().chain(directive.aliases).find_map(|name| config.get(*name))
 }
 
-/// Returns whether the server with this configuration is Redis or Valkey, and has its own default for a directive.
-fn is_foreign_default(config: &Fields, setting: (&str, &str)) -> bool {
-    let (is_tanist, is_recent_valkey) =
-        (config.contains_key("quorum-commit"), config.contains_key("dual-channel-replication-enabled"));
+/// Returns whether a value in the configuration of another program or version is probably its default, and differs from ours.
+fn is_foreign_default(config: &Fields, setting @ (name, value): (&str, &str)) -> bool {
     // The directives about the files belong together: a choice of save points includes `appendonly no`.
-    let has_default_files =
-        FILES_OF_BOTH.iter().all(|(name, value)| config.get(*name).is_some_and(|own| own == value));
-    !is_tanist
-        && (has_default_files && FILES_OF_BOTH.contains(&setting)
-            || OF_BOTH.contains(&setting)
-            || !is_recent_valkey && OF_REDIS.contains(&setting))
+    if FILES_OF_BOTH.contains(&setting) {
+        return FILES_OF_BOTH.iter().all(|(name, value)| config.get(*name).is_some_and(|own| own == value));
+    }
+    let is_in = |defaults: ServerConfig| defaults.get(name).is_some_and(|default| default == value);
+    is_in(ServerConfig::of_redis()) && !is_in(ServerConfig::default())
+        || setting == ("activedefrag", "no")
+        || OF_REDIS.contains(&setting) && !config.contains_key("dual-channel-replication-enabled")
+}
+
+/// Returns a configuration without those values.
+fn without_foreign_defaults(config: &Fields) -> Fields {
+    let choices = config.iter().filter(|(name, value)| !is_foreign_default(config, (name, value)));
+    choices.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// Returns the built-in modules whose commands a server has.
@@ -124,6 +127,9 @@ impl Settings {
         theirs.extend(
             modules(model)?.into_iter().map(|module| (module.directive().to_owned(), "yes".to_owned())),
         );
+        if !model.process()?.is_this_program() {
+            theirs = without_foreign_defaults(&theirs);
+        }
         let mut settings = Settings::of_values(&theirs, &fields(&own.request(&["CONFIG", "GET", "*"])?))?;
         // In this order, a user that is being changed is never replaced with its earlier state.
         let present = own.request(&["ACL", "LIST"])?;
@@ -170,9 +176,6 @@ impl Settings {
                 continue;
             };
             let name = directive.name;
-            if is_foreign_default(theirs, (name, value)) {
-                continue;
-            }
             // Other servers may write the same value differently.
             let mut parsed = defaults.clone();
             let words: Vec<&str> = value.split(' ').collect();
@@ -410,6 +413,7 @@ mod tests {
                 ("maxmemory", "5"),
             ];
             let theirs = Fields::from_iter(theirs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+            let theirs = without_foreign_defaults(&theirs);
             let mut names =
                 Vec::from_iter(Settings::of_values(&theirs, &ours).unwrap().values.iter().map(|it| it.0));
             names.sort_unstable();
@@ -417,7 +421,11 @@ mod tests {
         };
         assert_eq!(copied("crash-memcheck-enabled"), "maxmemory");
         assert_eq!(copied("dual-channel-replication-enabled"), "maxmemory repl-backlog-size");
-        assert_eq!(copied("quorum-commit"), "activedefrag maxmemory quorum-commit repl-backlog-size");
+        assert_eq!([copied("quorum-commit"), copied("replicate-users")], ["maxmemory"; 2]);
+        assert_eq!(
+            compare(&[("quorum-commit", "no")], &[]).unwrap().values,
+            [("quorum-commit", "no".into())]
+        );
     }
 
     #[test]

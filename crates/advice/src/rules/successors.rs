@@ -195,6 +195,8 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
     for (primary, replica) in case.pairs().filter(is_compared) {
         // A replica without a priority may have another purpose, but must not evict if it is the last resort.
         let matters = |name: &&str| match replica.config.replica_priority > 0 || case.deployment.is_cluster {
+            // In a migration, the next host would copy the weaker file that the fix gives the old server.
+            _ if name.starts_with("append") && is_migrating(primary, replica) => false,
             true => true,
             // These decide whether it can apply all writes.
             false if name.ends_with("databases") || *name == "proto-max-bulk-len" => {
@@ -237,6 +239,11 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                 .differing = Some(name);
         }
     }
+}
+
+/// Returns whether a replica with our default files follows Redis or Valkey.
+fn is_migrating(primary: &Node, replica: &Node) -> bool {
+    !primary.member.is_tanist() && replica.member.is_tanist() && replica.config.syncs_each_write()
 }
 
 /// Reports a replica whose data exceeds its `maxmemory`.
