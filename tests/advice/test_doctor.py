@@ -144,7 +144,7 @@ setting("min-replicas-outage", "min-replicas-to-write 2")
 setting("idle-link-timeout", "repl-timeout 10")
 setting("memory-limit", "maxmemory 0", tanist=True)
 setting("clients-unlimited", "maxclients 9", slice(1))
-case("users-differ", tanist=True)(lambda site: site.nodes[0].order("ACL SETUSER app on >other +@read ~*"))
+case("users-differ", tanist=True)(lambda site: site.nodes[2].order("ACL SETUSER app on >other +@read ~*"))
 case("quorum-out-of-reach", tanist=True)(lambda site: site.sentinels[1].order("SENTINEL SET g quorum 3"))
 case("sentinels-disagree", tanist=True)(lambda site: site.sentinels[2].order("SENTINEL SET g down-after-milliseconds 9000"))
 case("departed-sentinel", tanist=True)(lambda site: site.sentinels[2].kill())
@@ -217,7 +217,15 @@ def primary_is_the_first_finding_after_an_outage(site):
     assert first["rule"] == "node-down" and all(one["fix"].startswith("Resolve node-down first") for one in others)
 
 
-@case("node-down", tanist=True)
+def end_quorum_commit(site):
+    if site.is_tanist:
+        site.nodes[0].order("CONFIG SET quorum-commit no")
+        for node in site.nodes:
+            node.await_field("tanist_quorum_members", None)
+        site.everywhere("CONFIG REWRITE")
+
+
+@case("node-down", tanist=True, before=end_quorum_commit)
 def replica_was_flushed(site):
     site.nodes[0].order("MSET " + " ".join(f"k{number} v" for number in range(200)))
     wait("the keys", lambda: "keys=200" in site.nodes[2].call("INFO", "keyspace"), TIMEOUT)
@@ -250,6 +258,7 @@ def last_resort_would_evict(site):
 @case("settings-differ", tanist=True)
 def only_the_primary_compresses_its_lists(site):
     site.everywhere("CONFIG SET maxmemory 8mb repl-backlog-size 1mb")
+    site.nodes[0].order("CONFIG SET replicate-settings no")
     site.nodes[0].order("CONFIG SET list-compress-depth 1")
     for _ in range(40):
         site.nodes[0].call("RPUSH", "list", *["v" * 3000] * 100)
@@ -369,7 +378,7 @@ def limits_that_fit_only_one_by_one(site):
 @case("shared-files", tanist=True, is_fixed=False)
 def second_node_in_the_same_directory(site):
     site.everywhere('CONFIG SET appendonly no save "3600 1"')
-    site.node(1, f"dir {site.nodes[1].directory}", f"replicaof {site.hosts[0]} 6379", common=(), port=6380)
+    site.node(1, f"dir {site.nodes[1].directory}", f"replicaof {site.hosts[0]} 6379", common=["save 3600 1"], port=6380)
 
 
 @case("copied-sentinel", tanist=True)
@@ -408,6 +417,7 @@ def clock_is_ahead(site):
 
 @case("outdated-reads", tanist=True, classic=False)
 def application_reads_from_a_replica(site):
+    site.everywhere("CONFIG SET replica-reads local")
     for _ in range(100):
         site.nodes[1].call("GET", "a")
 
@@ -586,7 +596,7 @@ def user_without_the_map_of_the_cluster(site):
     site.nodes[0].order("ACL SETUSER default +@all -get")
 
 
-@case("unsaved-settings", tanist=True, classic=False)
+@case("unsaved-settings", tanist=True, classic=False, before=end_quorum_commit)
 def replica_that_its_file_declares_a_primary(site):
     site.nodes[2].append("replicaof no one")
 

@@ -159,7 +159,8 @@ impl View {
         let (node, error) = self.nodes.iter().find_map(|n| Some((n, n.refuses.as_ref()?)))?;
         Some(format!(
             "{} refuses this command: {error}. `tanist` logs in as the user 'default', with the password of the \
-             'requirepass' directive if there is one. Enable that user, and give it the permissions that replicas, \
+             'requirepass' directive if there is one. After a change of that password, give `tanist up` the option \
+             --directive 'requirepass PASSWORD'. Otherwise enable that user, and give it the permissions that replicas, \
              sentinels and `tanist` need",
             node.label
         ))

@@ -215,8 +215,16 @@ impl Up {
         if self.tls && !group.layout.tls {
             bail!("the group in {} was created without --tls; choose another --dir", self.dir.display());
         }
-        let quorum_commit = restart::take_quorum_commit(&mut directives);
+        let chosen = restart::take_quorum_commit(&mut directives);
+        let before = restart::first_node(&group.layout);
         restart::prepare(&mut group, &directives)?;
+        // With `yes`, nodes that do not sync each write would need an operator after they have all stopped.
+        let ends_syncs = before.zip(restart::first_node(&group.layout)).is_some_and(|(before, after)| {
+            before.quorum_commit == QuorumCommit::Yes
+                && before.syncs_each_write()
+                && !after.syncs_each_write()
+        });
+        let quorum_commit = chosen.or(ends_syncs.then_some(QuorumCommit::Auto));
         given.save(&self.dir)?;
         Ok((group, quorum_commit))
     }

@@ -3,6 +3,7 @@
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::suggest::command;
+use tanist_config::ServerConfig;
 use tanist_config::choice::{Choice, QuorumCommit};
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_local::group::{Layout, LocalGroup, Member, config};
@@ -72,6 +73,13 @@ pub(super) fn prepare(group: &mut LocalGroup, directives: &Directives) -> Result
     layout.forget_ended();
     layout.supervisor = supervisor;
     layout.save()
+}
+
+/// Returns the configuration in the file of the first node.
+pub(super) fn first_node(layout: &Layout) -> Option<ServerConfig> {
+    let node = layout.nodes().next()?;
+    let text = durable::read_text(&layout.conf(node)).ok()?;
+    config::read_node(layout, node, &text).ok().map(|loaded| loaded.config)
 }
 
 /// Removes `quorum-commit` from the directives, and returns its last value. The setting belongs to the group, so only a

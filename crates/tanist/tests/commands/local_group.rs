@@ -679,6 +679,15 @@ fn new_password_is_set_on_all_and_corrupted_files_start_nothing() {
     fails(up(&["--name", "other"]), "is named tanist");
 }
 
+#[test]
+fn group_that_has_become_a_cache_starts_again() {
+    let dir = GroupDir::new("up-cache");
+    for more in [&[][..], &["--directive", "save \"\""], &[]] {
+        succeeds(dir.up(more), "");
+        dir.down();
+    }
+}
+
 /// Returns the command lines of running processes that contain `word`.
 fn running_with(word: &str) -> Vec<String> {
     let lines = std::fs::read_dir("/proc").unwrap().flatten();
