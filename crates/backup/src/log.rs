@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use anyhow::{Result, anyhow};
 use sha2::{Digest as _, Sha256};
 use tanist_commands::optional;
+use tanist_protocol::Note;
 use tanist_replication::Timestamp;
 use tanist_resp::{Args, Batch, Limits};
 use tanist_text::words;
@@ -134,10 +135,14 @@ impl Scanner {
 
 fn kind(args: Args<'_, '_>) -> Kind {
     let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
-    if is("ping") && args.get(1) == Some(Timestamp::NONE) {
-        Kind::Untimed
-    } else if is("ping") {
-        args.get(1).and_then(Timestamp::parse_entry).map_or(Kind::Note, Kind::Time)
+    if is("ping") {
+        match args.get(1).and_then(Note::split) {
+            Some((Note::Untimed, _)) => Kind::Untimed,
+            Some((Note::Time, body)) => {
+                str::from_utf8(body).ok().and_then(Timestamp::parse).map_or(Kind::Note, Kind::Time)
+            }
+            _ => Kind::Note,
+        }
     } else if is("select") {
         let number = args.get(1).and_then(|text| std::str::from_utf8(text).ok()?.parse().ok());
         number.map_or(Kind::Write, Kind::Select)

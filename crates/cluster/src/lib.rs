@@ -38,8 +38,8 @@ pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
 pub use message::Audience;
 pub use moves::{
-    COVERED_PREFIX, Coverage, Direction, Job, JobId, JobState, LedgerChange, Mismatch, Progress, Snapshots,
-    Store, Work, gained_slots,
+    Coverage, Direction, Job, JobId, JobState, LedgerChange, Mismatch, Progress, Snapshots, Store, Work,
+    gained_slots,
 };
 pub use nodes_file::{FileError, MAX_FILE_SIZE, confirms_own_shard, count_nodes};
 pub use record::{Address, Record};

@@ -4,11 +4,7 @@
 
 use crate::Generation;
 use std::fmt;
-use tanist_resp::encode_command;
 use tanist_types::{LogPos, ReplId};
-
-/// Begins the argument of the `PING` with a commit point. Redis replicas ignore it.
-const PREFIX: &str = "TANIST-COMMITTED:";
 
 /// The end of a committed entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,17 +18,6 @@ pub struct CommitPoint {
 }
 
 impl CommitPoint {
-    /// Appends the commit point as a log entry.
-    pub fn put(&self, out: &mut Vec<u8>) {
-        encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
-    }
-
-    /// Parses the argument of a `PING`; `None` if it is not a commit point.
-    #[must_use]
-    pub fn parse_entry(argument: &[u8]) -> Option<CommitPoint> {
-        CommitPoint::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
-    }
-
     /// Parses `generation:history:position`.
     #[must_use]
     pub fn parse(text: &str) -> Option<CommitPoint> {

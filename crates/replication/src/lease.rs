@@ -2,9 +2,9 @@
 //! then it replies to reads without asking them whether it is still the primary.
 
 use crate::election::{ElectionState, PersistId, Role};
-use crate::members::Members;
 use crate::wire::Ack;
 use std::time::Duration;
+use tanist_recovery::members::Members;
 use tanist_types::{LogPos, Mono, NodeId};
 
 /// The part of a lease that the primary uses. The rest allows for clocks that run at different speeds.
@@ -127,7 +127,7 @@ impl ElectionState {
 mod tests {
     use super::*;
     use crate::election::PersistentState;
-    use crate::members::Member;
+    use tanist_recovery::members::Member;
     use tanist_types::{Rng, RunId};
 
     const LEASE: u32 = 100;

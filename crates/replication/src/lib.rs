@@ -21,7 +21,6 @@ mod creation;
 mod election;
 mod lease;
 mod lineage;
-mod members;
 mod observer;
 mod own_snapshots;
 mod pace;
@@ -54,7 +53,6 @@ pub use election::{
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
-pub use members::{BadMembers, Member, Members, MembersEntry, Reached, Sizing};
 pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
 pub use pace::Need;
@@ -83,6 +81,7 @@ pub use state_file::{StateFileError, decode_state, encode_state};
 pub use sync_times::{SyncMeter, SyncTimes};
 pub use tail::{MAX_TAIL_KEY, Tail};
 pub use tanist_protocol::{CommitPoint, Identity, Seal};
+pub use tanist_recovery::members::{BadMembers, Member, Members, Reached, Sizing};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{

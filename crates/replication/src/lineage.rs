@@ -8,10 +8,10 @@
 //! - R2: a replica may continue if and only if its log is a prefix of this one.
 //! - R4: among Tanist nodes only an applied marker adds a segment.
 
-use crate::members::Members;
 use std::fmt;
 use std::str::FromStr;
 use tanist_protocol::CommitPoint;
+use tanist_recovery::members::Members;
 use tanist_types::{Epoch, LogPos, ReplId};
 pub use tanist_types::{LogEnd, Relation};
 

@@ -6,7 +6,6 @@
 
 use std::fmt;
 use tanist_protocol::Address;
-use tanist_resp::encode_command;
 use tanist_types::SlotSet;
 
 /// What an observer is (`REPLCONF tanist-observer`).
@@ -84,8 +83,7 @@ impl Observer {
 
 /// The entry with which a second begins: the entries before it were written earlier, by the clock of the primary.
 ///
-/// It is the argument of a `PING`, which other servers ignore: `TANIST-TIME:SECOND`, in a cluster followed by
-/// `/SERVED/RELEASED`.
+/// The body of its note is `SECOND`, in a cluster followed by `/SERVED/RELEASED`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timestamp {
     /// Seconds since 1970.
@@ -97,31 +95,14 @@ pub struct Timestamp {
 /// The slots of which a shard has all keys.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct HeldSlots {
-    /// Those that it serves.
+    /// The slots that it serves.
     pub served: SlotSet,
-    /// Those that it has just handed over. Their keys are current until the target serves them.
+    /// The slots that it has just handed over. Their keys are current until the target serves them.
     pub released: SlotSet,
 }
 
 impl Timestamp {
-    /// Begins the argument of the `PING`.
-    pub const PREFIX: &'static str = "TANIST-TIME:";
-
-    /// The argument of the `PING` before and after entries whose times are not known.
-    pub const NONE: &'static [u8] = b"TANIST-UNTIMED";
-
-    /// Appends it as a log entry.
-    pub fn put(&self, out: &mut Vec<u8>) {
-        encode_command(out, &[b"PING", format!("{}{self}", Timestamp::PREFIX).as_bytes()]);
-    }
-
-    /// Parses the argument of a `PING`; `None` if it is no timestamp.
-    #[must_use]
-    pub fn parse_entry(argument: &[u8]) -> Option<Timestamp> {
-        Timestamp::parse(std::str::from_utf8(argument.strip_prefix(Timestamp::PREFIX.as_bytes())?).ok()?)
-    }
-
-    /// Parses the text after the prefix.
+    /// Parses the body of its note.
     #[must_use]
     pub fn parse(text: &str) -> Option<Timestamp> {
         let Some((second, slots)) = text.split_once('/') else {

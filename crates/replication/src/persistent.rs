@@ -2,7 +2,6 @@
 
 use crate::election::{Restoration, UnloggedChanges};
 use crate::lineage::{Lineage, LogEnd};
-use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::partners::Partners;
 use crate::peers::Peers;
@@ -10,6 +9,7 @@ use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use std::collections::BTreeMap;
 use tanist_protocol::{CommitPoint, Identity, Promise, Removals, Standing};
+use tanist_recovery::members::Members;
 use tanist_recovery::start::Declaration;
 use tanist_recovery::start::{AckFloor, DurableRole};
 use tanist_types::{BootCount, Epoch, GroupId, LogPos, NodeId, ReplId};

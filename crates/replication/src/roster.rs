@@ -5,15 +5,11 @@
 //! file.
 
 use crate::election::{Address, ElectionState, PersistentState};
-use crate::members::Members;
 use crate::state_file::{encode_address, parse_address};
 use std::fmt;
 use tanist_protocol::MAX_MEMBERS;
-use tanist_resp::encode_command;
+use tanist_recovery::members::Members;
 use tanist_types::{Incarnation, NodeId, Rng};
-
-/// Begins the argument of the `PING` with a roster. Redis replicas ignore it.
-const PREFIX: &str = "TANIST-ROSTER:";
 
 /// One member of a roster.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,18 +31,9 @@ impl Roster {
         self.0.iter().find(|known| known.process.node == node)
     }
 
-    /// Appends the roster as a log entry.
-    pub fn put(&self, out: &mut Vec<u8>) {
-        encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
-    }
-
-    /// Parses the argument of a `PING`; `None` if it is not a roster.
+    /// Parses the text of a note or of the state file.
     #[must_use]
-    pub fn parse_entry(argument: &[u8]) -> Option<Roster> {
-        Roster::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
-    }
-
-    pub(crate) fn parse(text: &str) -> Option<Roster> {
+    pub fn parse(text: &str) -> Option<Roster> {
         let member = |word: &str| {
             let (process, address) = match word.split_once('@') {
                 Some((process, address)) => (process, Some(parse_address(address)?)),
@@ -140,12 +127,11 @@ pub(crate) mod tests {
     fn entry_round_trips_with_any_host_name() {
         let mut rng = Rng::from_seed(1);
         for _ in 0..500 {
-            let (roster, mut out) = (random(&mut rng), Vec::new());
-            roster.put(&mut out);
-            let argument = out.split(|b| *b == b'\n').nth(4).unwrap().trim_ascii_end();
-            let part = &argument[..rng.below(argument.len() as u64) as usize];
-            assert_ne!(Roster::parse_entry(part).as_ref(), Some(&roster));
-            assert_eq!(Roster::parse_entry(argument), Some(roster));
+            let roster = random(&mut rng);
+            let text = roster.to_string();
+            let part = &text[..rng.below(text.len() as u64) as usize];
+            assert_ne!(Roster::parse(part).as_ref(), Some(&roster));
+            assert_eq!(Roster::parse(&text), Some(roster));
         }
     }
 }

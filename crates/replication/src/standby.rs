@@ -5,12 +5,9 @@
 use crate::election::{Address, ElectionState};
 use crate::persistent::Contacts;
 use crate::state_file::{encode_address, parse_address};
-use tanist_protocol::{Identity, Seal};
-use tanist_resp::encode_command;
+use tanist_protocol::{Identity, Note, Seal};
 use tanist_types::{GroupId, Rng};
 
-/// Begins the argument of the `PING` with a [`NodeList`]. Other replicas ignore it.
-const PREFIX: &str = "TANIST-NODES:";
 /// Maximum number of addresses in a [`NodeList`].
 const MAX_LISTED: usize = 64;
 /// Maximum number of addresses that a standby keeps although the last list lacks them. A former primary is listed only when
@@ -25,13 +22,12 @@ impl NodeList {
     /// Appends it as a log entry.
     pub fn put(&self, out: &mut Vec<u8>) {
         let words: Vec<String> = self.0.iter().map(encode_address).collect();
-        encode_command(out, &[b"PING", format!("{PREFIX}{}", words.join(" ")).as_bytes()]);
+        Note::Nodes.put(words.join(" "), out);
     }
 
-    /// Parses the argument of a `PING`; `None` if it is not such a list.
+    /// Parses the body of that entry.
     #[must_use]
-    pub fn parse_entry(argument: &[u8]) -> Option<NodeList> {
-        let text = std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?;
+    pub fn parse(text: &str) -> Option<NodeList> {
         text.split_ascii_whitespace().take(MAX_LISTED).map(parse_address).collect::<Option<_>>().map(NodeList)
     }
 }
@@ -110,9 +106,10 @@ mod tests {
             let mut entry = Vec::new();
             list.put(&mut entry);
             let argument = entry.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
-            assert_eq!(NodeList::parse_entry(argument), Some(list));
+            let body = str::from_utf8(Note::Nodes.body_of(argument).unwrap()).unwrap();
+            assert_eq!(NodeList::parse(body), Some(list));
         }
-        assert_eq!(NodeList::parse_entry(b"TANIST-NODES:h"), None);
+        assert_eq!(NodeList::parse("h"), None);
     }
 
     #[test]

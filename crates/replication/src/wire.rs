@@ -2,7 +2,7 @@
 //!
 //! Redis' one-based `PSYNC` offset exists only here: elsewhere a position is the number of bytes before it.
 
-use tanist_protocol::{Identity, SyncRefusal};
+use tanist_protocol::{Identity, Note, SyncRefusal};
 use tanist_resp::encode_command;
 use tanist_types::{Epoch, LogPos, NodeId, ReplId};
 
@@ -322,26 +322,23 @@ pub struct Marker {
 }
 
 impl Marker {
-    const PREFIX: &'static [u8] = b"TANIST1:";
     /// Enough bytes for the command with the longest name of a group.
     pub(crate) const MAX_LENGTH: usize = 512;
 
     /// Returns the marker with which these entries begin, if they do.
     pub(crate) fn at_start_of(entries: &[u8]) -> Option<Marker> {
         let mut lines = entries.strip_prefix(b"*2\r\n$4\r\nPING\r\n")?.split(|byte| *byte == b'\n');
-        Marker::parse(lines.nth(1)?.trim_ascii_end())
+        Marker::parse(str::from_utf8(Note::Marker.body_of(lines.nth(1)?.trim_ascii_end())?).ok()?)
     }
 
     /// Appends the marker as a command.
     pub fn put(&self, out: &mut Vec<u8>) {
-        let text = format!("TANIST1:{}:{}:{}", self.group, self.epoch, self.id);
-        encode_command(out, &[b"PING", text.as_bytes()]);
+        Note::Marker.put(format_args!("{}:{}:{}", self.group, self.epoch, self.id), out);
     }
 
-    /// Parses the argument of a `PING`; `None` if it is not a marker.
+    /// Parses the body of its note.
     #[must_use]
-    pub fn parse(argument: &[u8]) -> Option<Marker> {
-        let text = std::str::from_utf8(argument.strip_prefix(Marker::PREFIX)?).ok()?;
+    pub fn parse(text: &str) -> Option<Marker> {
         let (rest, id) = text.rsplit_once(':')?;
         let (group, epoch) = rest.rsplit_once(':')?;
         Some(Marker { group: group.to_owned(), epoch: Epoch(epoch.parse().ok()?), id: id.parse().ok()? })
@@ -420,11 +417,9 @@ mod tests {
         marker.put(&mut out);
         let text = format!("TANIST1:my:group:12:{}", id());
         assert_eq!(out, format!("*2\r\n$4\r\nPING\r\n${}\r\n{text}\r\n", text.len()).into_bytes());
-        assert_eq!(Marker::parse(text.as_bytes()), Some(marker));
-        for other in
-            ["hello", "TANIST1:", "TANIST1:g:1:zz", "TANIST1:g:x:0000000000000000000000000000000000000000"]
-        {
-            assert_eq!(Marker::parse(other.as_bytes()), None);
+        assert_eq!(Marker::at_start_of(&out), Some(marker));
+        for other in ["", "g:1:zz", "g:x:0000000000000000000000000000000000000000"] {
+            assert_eq!(Marker::parse(other), None);
         }
     }
 

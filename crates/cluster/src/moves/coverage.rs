@@ -6,10 +6,8 @@ use crate::cluster::Cluster;
 use crate::nodes_file::{self, FileError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use tanist_protocol::Note;
 use tanist_types::{HashSlot, ShardId, SlotSet};
-
-/// A base of commands lists its slots in the argument of a `PING`, after this text.
-pub const COVERED_PREFIX: &str = "tanist-covered ";
 
 /// What the files of a backup say about their slots.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -110,7 +108,7 @@ impl Coverage {
 
     /// Notes the ledger of a snapshot, or the argument of a `PING` in a log.
     pub fn note_entry(&mut self, entry: &[u8]) {
-        if let Some(text) = entry.strip_prefix(COVERED_PREFIX.as_bytes()) {
+        if let Some(text) = Note::Covered.body_of(entry) {
             return self.note_covered(text);
         }
         let Some(ledger) = Ledger::parse(entry) else { return };

@@ -11,9 +11,8 @@
 
 use crate::claims::{Claims, Generation};
 use std::fmt;
+use tanist_protocol::Note;
 use tanist_types::{Epoch, HashSlot, Id, ShardId, SlotSet};
-
-const PREFIX: &str = "tanist-slots ";
 
 /// Type parameter of [`HandoverId`].
 #[derive(Debug)]
@@ -227,9 +226,14 @@ impl Ledger {
         handovers.map(|handover| &handover.slots).chain([&self.stale])
     }
 
-    /// Parses an entry. Unknown fields are ignored.
-    pub(crate) fn parse(entry: &[u8]) -> Option<Ledger> {
-        let mut words = std::str::from_utf8(entry.strip_prefix(PREFIX.as_bytes())?).ok()?.split(' ');
+    /// Parses a whole note, as snapshots contain it.
+    pub(crate) fn parse(note: &[u8]) -> Option<Ledger> {
+        Ledger::parse_body(Note::Ledger.body_of(note)?)
+    }
+
+    /// Parses the body of a note. Unknown fields are ignored.
+    pub(crate) fn parse_body(body: &[u8]) -> Option<Ledger> {
+        let mut words = std::str::from_utf8(body).ok()?.split(' ');
         let mut ledger = Ledger { shard: Some(words.next()?.parse().ok()?), ..Ledger::EMPTY };
         for word in words {
             match word.split_once('=')? {
@@ -253,7 +257,7 @@ impl Ledger {
             Extent::Ready => format!("ready={handover}"),
         };
         let words = [
-            Some(format!("{PREFIX}{}", self.shard?)),
+            Some(format!("{}{}", Note::Ledger.prefix(), self.shard?)),
             self.import.as_ref().map(import),
             self.released.as_ref().map(|handover| format!("released={handover}")),
             (!self.stale.is_empty()).then(|| format!("stale={}", self.stale)),
@@ -276,7 +280,7 @@ mod tests {
     use super::*;
 
     fn entry(shard: char, fields: &str) -> Ledger {
-        Ledger::parse(format!("{PREFIX}{} {fields}", shard.to_string().repeat(40)).as_bytes()).unwrap()
+        Ledger::parse(format!("tanist-slots {} {fields}", shard.to_string().repeat(40)).as_bytes()).unwrap()
     }
 
     #[test]

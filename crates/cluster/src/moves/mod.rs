@@ -53,7 +53,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
-pub use coverage::{COVERED_PREFIX, Coverage, Mismatch};
+pub use coverage::{Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
 pub(crate) use ledger::Kept;
 pub use ledger::gained_slots;
@@ -168,12 +168,9 @@ impl Cluster {
         }
     }
 
-    /// Applies the argument of a `PING` in another node's log or in a file. Returns `None` unless it changes the ledger.
-    pub fn apply_ledger_entry(&mut self, entry: &[u8], now: Now) -> Option<LedgerChange> {
-        if let Some(text) = entry.strip_prefix(COVERED_PREFIX.as_bytes()) {
-            self.load_covered(Some(text));
-        }
-        let entry = Ledger::parse(entry)?;
+    /// Applies the body of a note in another node's log or in a file. Returns `None` if it is malformed.
+    pub fn apply_ledger_entry(&mut self, body: &[u8], now: Now) -> Option<LedgerChange> {
+        let entry = Ledger::parse_body(body)?;
         let change = if entry.gained.is_empty() { LedgerChange::Other } else { LedgerChange::SlotsGained };
         self.apply(entry, now);
         Some(change)

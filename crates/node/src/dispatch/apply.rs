@@ -5,6 +5,7 @@
 use super::{Prepared, Run, WINDOW};
 use crate::command::Command;
 use crate::error::Error;
+use crate::group::NotePlace;
 use crate::input::Stopwatch;
 use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction, optional_effect};
 use crate::log::failure::Failure;
@@ -13,7 +14,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_commands::parse_int;
-use tanist_replication::{CommitPoint, Marker, MembersEntry, NodeList, ReadNotice, Roster};
+use tanist_replication::ReadNotice;
 use tanist_resp::{Args, Batch};
 use tanist_types::{LogPos, Now};
 
@@ -79,36 +80,10 @@ impl Node {
                 }
                 self.apply_one(applier, kind, args, *prepared, run)?;
                 applied.end = range.end;
-                let Some(note) = applier.note(kind, args) else { continue };
-                self.proxied.gains.note(note, LogPos(self.log.end().0 + applied.len() as u64), run.now.mono);
-                if let Some(entry) = MembersEntry::parse(note) {
-                    self.log.lineage.set_members(entry.0);
-                    self.repl.note_members(&self.log);
-                    if !self.log.is_replaying {
-                        self.adopt_group_setting();
-                    }
-                } else if let Some(roster) = Roster::parse_entry(note) {
-                    // The state file has a newer one than the beginning of the append-only file.
-                    if !self.log.is_replaying {
-                        self.repl.election.adopt_roster(roster);
-                    }
-                } else if let Some(nodes) = NodeList::parse_entry(note) {
-                    if !self.log.is_replaying {
-                        self.repl.election.adopt_nodes(nodes);
-                    }
-                } else if self.log.apply_time_note(note) {
-                    continue;
-                } else if let Some(commit_point) = CommitPoint::parse_entry(note) {
-                    self.repl.election.set_commit_point(commit_point);
-                } else if let Some(marker) = Marker::parse(note) {
-                    applier.record(&mut self.log, &buf[applied.clone()]);
-                    *applied = range.end..range.end;
-                    if self.log.begin_history(marker, range.len(), run.outs) {
-                        // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it.
-                        self.repl.replicas.close_all(run.outs);
-                    }
-                } else if !self.log.is_replaying {
-                    self.repl.election.apply_generation(note);
+                if let Some(note) = applier.note(kind, args) {
+                    let end = LogPos(self.log.end().0 + applied.len() as u64);
+                    let place = NotePlace::Entry { start: LogPos(end.0 - range.len() as u64), end };
+                    self.apply_note(note, place, run.now, run.outs);
                 }
             }
         }
@@ -146,7 +121,9 @@ impl Node {
             for i in 0..batch.len() {
                 let args = batch.args(i, rest);
                 let kind = Kind::of(args.at(0));
-                if !matches!(kind, Kind::Multi | Kind::Exec) {
+                if let Some(note) = applier.note(kind, args) {
+                    self.apply_note(note, NotePlace::WithData, run.now, run.outs);
+                } else if !matches!(kind, Kind::Multi | Kind::Exec) {
                     let prepared = self.prepare_one(args);
                     self.apply_one(applier, kind, args, prepared, run)?;
                 }
@@ -167,11 +144,6 @@ impl Node {
         run: &mut Run<'_>,
     ) -> Result<(), ApplyError> {
         if !applier.must_run(kind, args) {
-            // Unlike other notes, this one can be part of a transaction.
-            if let Some(note) = applier.note(kind, args) {
-                self.apply_note(note);
-                self.apply_ledger_entry(note, run.now, run.outs);
-            }
             return Ok(());
         }
         let (args, prepared) = optional_effect(&self.table, args)

@@ -97,10 +97,10 @@ impl Node {
         }
     }
 
-    /// Applies the argument of a `PING` of the primary or of the append-only file, if it changes the ledger.
-    pub(super) fn apply_ledger_entry(&mut self, argument: &[u8], now: Now, outs: &mut Outputs) {
+    /// Applies the body of a note that changes the ledger.
+    pub(crate) fn apply_ledger_entry(&mut self, body: &[u8], now: Now, outs: &mut Outputs) {
         let core = self.cluster.as_mut().map(|cluster| &mut cluster.core);
-        let Some(change) = core.and_then(|core| core.apply_ledger_entry(argument, now)) else { return };
+        let Some(change) = core.and_then(|core| core.apply_ledger_entry(body, now)) else { return };
         self.stats.dirty_since_save += 1;
         // HO4: the hand-over waits for this file too, whatever `appendfsync` is.
         self.log.file.want_sync();

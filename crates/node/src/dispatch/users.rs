@@ -6,7 +6,9 @@ use crate::clients::acl::DEFAULT;
 use crate::clients::session::Session;
 use crate::command::Command;
 use crate::error::Error;
+use crate::group_settings::Kind;
 use crate::node::Node;
+use tanist_protocol::Note;
 use tanist_resp::Args;
 use tanist_types::LogPos;
 
@@ -56,7 +58,10 @@ impl Node {
     /// Replaces the users of the log by those of a snapshot.
     pub(crate) fn load_snapshot_users(&mut self, field: Option<&[u8]>) {
         self.group_settings.logged.clear_users();
-        self.apply_settings_note(field.unwrap_or_default());
+        self.apply_settings_note(
+            Kind::Users,
+            field.and_then(|field| Note::Users.body_of(field)).unwrap_or_default(),
+        );
     }
 
     /// Whether the data that this node is about to load or receive may define a user.

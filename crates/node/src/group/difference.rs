@@ -13,6 +13,7 @@ use crate::snapshot::Loaded;
 use crate::values::commands::CommandEncoder;
 use std::collections::BTreeSet;
 use tanist_keyspace::{KeyList, KeySet, Keyspace};
+use tanist_protocol::Note;
 use tanist_replication::{Consistency, LinkFault, LinkId};
 use tanist_resp::encode_command;
 use tanist_types::LogPos;
@@ -109,7 +110,7 @@ impl Node {
                 encoder.put_replacing(db, entry, &mut out);
             }
         }
-        encode_command(&mut out, &[b"PING", super::notes::RESET]);
+        Note::Reset.put("", &mut out);
         loaded.notes.iter().for_each(|note| encode_command(&mut out, &[b"PING", note]));
         encode_command(&mut out, &[b"EXEC"]);
         Some(out)

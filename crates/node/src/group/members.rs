@@ -4,12 +4,27 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Founding, QuorumStatus};
 use tanist_config::choice::QuorumCommit;
+use tanist_protocol::Note;
 use tanist_recovery::Reason;
 use tanist_recovery::members::Why;
-use tanist_replication::{Consistency, Members, MembersEntry, Sizing};
+use tanist_replication::{Consistency, Members, Sizing};
 use tanist_types::{Epoch, Now, ReplId};
 
+/// The body of the note that ends quorum commit.
+const NO_MEMBERS: &str = "-";
+
 impl Node {
+    /// M1: applies the body of a note with the members.
+    pub(super) fn apply_members_note(&mut self, body: &str) -> Option<()> {
+        let members = if body == NO_MEMBERS { None } else { Some(body.parse().ok()?) };
+        self.log.lineage.set_members(members);
+        self.repl.note_members(&self.log);
+        if !self.log.is_replaying {
+            self.adopt_group_setting();
+        }
+        Some(())
+    }
+
     /// Tends the members of a primary: founds the group if an operator has asked for it, and lets the list follow the
     /// running nodes.
     pub(crate) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
@@ -238,7 +253,7 @@ impl Node {
         *changed = difference.or(changed.take()).filter(|_| members.is_some());
         news.into_iter().for_each(|(level, text)| outs.log(level, text));
         let mut entry = Vec::new();
-        MembersEntry(members.clone()).put(&mut entry);
+        Note::Members.put(members.as_ref().map_or(NO_MEMBERS.into(), Members::to_string), &mut entry);
         self.log.append(&entry);
         self.log.lineage.set_members(members);
         self.repl.note_members(&self.log);

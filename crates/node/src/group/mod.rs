@@ -39,6 +39,7 @@ use tanist_replication::{FenceGrant, Granted, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
 
+pub(crate) use notes::NotePlace;
 pub(crate) use scripts::ScriptUse;
 
 /// The log message of a primary whose data differs from its log.

@@ -10,6 +10,7 @@ use tanist_protocol::{
     RemovalKey, RemovalState, Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of,
 };
 use tanist_replication::{LinkId, PsyncReply, ReplicaLink};
+use tanist_resp::encode_command;
 use tanist_types::{GroupId, Now};
 
 const CONFLICT: &str = "CONFLICT the group of this node has removed the sender";
@@ -109,7 +110,7 @@ impl Node {
         self.repl.replicas.close(named, outs);
 
         let mut entry = Vec::new();
-        all.put(group, &mut entry);
+        encode_command(&mut entry, &[b"PING", &all.note(group)]);
         self.log.append(&entry);
         self.repl.election.add_removals(group, all);
         self.repl.publish_removals(&self.log, &self.clients, outs);
@@ -125,13 +126,6 @@ impl Node {
             outs.log(LogLevel::Notice, format!("The member at {host}:{port} {news}"));
         }
         Ok(())
-    }
-
-    /// Applies the argument of a `PING`, if it has removals.
-    pub(super) fn apply_removals_note(&mut self, note: &[u8]) {
-        if let Some((group, removals)) = Removals::parse_note(note) {
-            self.repl.election.add_removals(group, &removals);
-        }
     }
 
     /// Returns the note for a snapshot, if the group has removed a member.

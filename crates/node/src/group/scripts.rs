@@ -1,12 +1,7 @@
 //! Passes the scripts of a primary on to its replicas and files, as notes that Redis and Valkey ignore.
 
 use crate::node::Node;
-use tanist_scripting::Sources;
-
-/// Begins the argument of the `PING` that adds a script.
-const ADD: &[u8] = b"TANIST-SCRIPT:";
-/// The argument of the `PING` that removes all scripts.
-const FLUSH: &[u8] = b"TANIST-SCRIPT-FLUSH";
+use tanist_protocol::Note;
 
 /// The command in which a client has named a script.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,7 +30,7 @@ impl Node {
         if is_due
             && replicated.get(sha).is_none()
             && self.accepts_note()
-            && let Some(note) = self.scripting.scripts.replicate(sha).map(|source| [ADD, source].concat())
+            && let Some(note) = self.scripting.scripts.replicate(sha).map(|source| Note::Script.with(source))
         {
             self.log_script_note(&note, used_in == ScriptUse::Load);
         }
@@ -45,12 +40,12 @@ impl Node {
     pub(crate) fn flush_scripts(&mut self) {
         self.scripting.scripts.flush();
         if self.accepts_note() {
-            self.log_script_note(FLUSH, true);
+            self.log_script_note(&Note::ScriptFlush.with(""), true);
         }
     }
 
-    /// PS17: the note of a command is its effect, so that the reply is recorded with it. That of a script which is about to run is
-    /// an entry of its own, unless it must follow earlier effects.
+    /// PS17: logs the note as the effect of the running command, so that the reply is recorded with it. The note of a script that
+    /// is about to run is an entry of its own, unless it must follow earlier effects.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn log_script_note(&mut self, note: &[u8], is_effect: bool) {
         if !self.logs_scripts() {
@@ -63,18 +58,8 @@ impl Node {
         }
     }
 
-    /// Applies the argument of a `PING` in the log, if it concerns scripts.
-    pub(super) fn apply_script_note(&mut self, note: &[u8]) {
-        let replicated = &mut self.scripting.scripts.replicated;
-        if let Some(source) = note.strip_prefix(ADD) {
-            replicated.add(source);
-        } else if note == FLUSH {
-            *replicated = Sources::default();
-        }
-    }
-
     /// Returns the notes for a snapshot.
     pub(super) fn script_notes(&self) -> impl Iterator<Item = Vec<u8>> {
-        self.scripting.scripts.replicated.iter().map(|source| [ADD, source].concat())
+        self.scripting.scripts.replicated.iter().map(|source| Note::Script.with(source))
     }
 }

@@ -11,15 +11,17 @@ use tanist_text::words::split;
 use tanist_types::{DbIndex, Now};
 
 impl Node {
-    /// Applies the argument of a `PING` of the primary or of a file, if it has changes.
-    pub(crate) fn apply_settings_note(&mut self, argument: &[u8]) {
-        let ended = self.group_settings.logged.apply(argument);
+    /// Applies the body of a note with directives or users.
+    pub(crate) fn apply_settings_note(&mut self, kind: Kind, body: &[u8]) {
+        let has_ended = self.group_settings.logged.apply(kind, body);
         if !self.group_settings.logged.unseen.is_empty() {
             self.repl.mark_dirty();
         }
-        let Some(kind) = ended else { return };
+        if !has_ended {
+            return;
+        }
         self.forget_settings(|subject| subject.kind() == kind);
-        // In the data files, it is the past.
+        // The data files show an earlier state, which must not change the configuration.
         if !self.log.is_starting && !self.log.is_replaying && self.is_replica() {
             match kind {
                 Kind::Settings => self.config.replicate_settings = false,
@@ -170,9 +172,8 @@ impl Node {
         let values = Vec::from_iter(values.filter(|(subject, _)| subject.kind().is_on(&self.config)));
         let db = self.log.selected_db();
         let has_past = is_in_group || self.group_settings.logged.subjects().next().is_some();
-        for argument in ending.into_iter().filter(|_| has_past).map(Logged::end) {
-            self.log.add_effect(db, &[b"PING", &argument]);
-            self.group_settings.logged.apply(&argument);
+        for kind in ending.into_iter().filter(|_| has_past) {
+            self.log_settings_note(db, &Logged::end(kind));
         }
         self.log_settings(values, db);
         if !self.log.effects.is_empty() {
@@ -193,9 +194,13 @@ impl Node {
             changes.push((subject, change));
         }
         for argument in self.group_settings.logged.encode(changes) {
-            self.log.add_effect(db, &[b"PING", &argument]);
-            self.group_settings.logged.apply(&argument);
+            self.log_settings_note(db, &argument);
         }
+    }
+
+    fn log_settings_note(&mut self, db: DbIndex, argument: &[u8]) {
+        self.log.add_effect(db, &[b"PING", argument]);
+        self.group_settings.logged.apply_own(argument);
     }
 
     pub(super) fn record_of(&self, subject: &Subject) -> Option<&GroupSetting> {

@@ -180,7 +180,7 @@ impl Node {
             // A script has given this node its users before its first primary.
             self.forget_settings(|_| true);
         }
-        self.load_notes(&loaded.notes);
+        self.load_notes(&loaded.notes, now, outs);
         self.end_reads_of_log();
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();

@@ -1,17 +1,16 @@
 //! The last change of each subject in a log, and the arguments of the `PING`s that carry them. Other servers ignore those.
 //!
 //! A note has all directives and the user `default`. There can be many other users, so an entry has only those that have changed.
+//! A note has a line `name serial value` for each subject. An entry has the lines `serial number`, and `user name rules` or
+//! `delete name`, for each user.
 
 use super::subject::{Kind, Subject, text_of_rules};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use tanist_protocol::Note;
 use tanist_replication::GroupSetting;
 use tanist_text::words::{quote, split};
 
-/// Begins a note. A line `name serial value` follows for each subject.
-const NOTE: &str = "TANIST-SETTINGS:";
-/// Begins an entry. The lines `serial number` and `user name rules` or `delete name` follow for each user.
-const ENTRY: &str = "TANIST-USERS:";
-/// Follows either prefix if an operator has turned that kind off.
+/// The body of either if an operator has turned that kind off.
 const END: &str = "-";
 /// Maximum number of deleted users that are kept. They prevent a node's files from creating the users again.
 const MAX_DELETED: usize = 10_000;
@@ -52,24 +51,27 @@ impl Logged {
         self.noted.keys().chain(self.users.keys())
     }
 
-    /// Applies the argument of a `PING`, if it is a note or an entry. Returns the kind that it turns off, if any.
-    pub(crate) fn apply(&mut self, argument: &[u8]) -> Option<Kind> {
-        let (kind, text) = match argument.strip_prefix(NOTE.as_bytes()) {
-            Some(text) => (Kind::Settings, text),
-            None => (Kind::Users, argument.strip_prefix(ENTRY.as_bytes())?),
-        };
+    /// Applies the body of a note or an entry. Returns whether it turns that kind off.
+    pub(crate) fn apply(&mut self, kind: Kind, text: &[u8]) -> bool {
         if text == END.as_bytes() {
             self.noted.retain(|subject, _| subject.kind() != kind);
             if kind == Kind::Users {
                 self.clear_users();
             }
-            return Some(kind);
+            return true;
         }
         match kind {
             Kind::Settings => self.apply_note(&String::from_utf8_lossy(text)),
             Kind::Users => self.apply_entry(text),
         }
-        None
+        false
+    }
+
+    /// Applies an argument that this node has encoded.
+    pub(crate) fn apply_own(&mut self, argument: &[u8]) {
+        if let Some((note, body)) = Note::split(argument) {
+            self.apply(if note == Note::Users { Kind::Users } else { Kind::Settings }, body);
+        }
     }
 
     fn apply_note(&mut self, text: &str) {
@@ -121,12 +123,12 @@ impl Logged {
         }
     }
 
-    /// Forgets the note, which that of a snapshot replaces.
+    /// Forgets the directives, before those of a snapshot are applied.
     pub(crate) fn clear_note(&mut self) {
         self.unseen.extend(std::mem::take(&mut self.noted).into_keys());
     }
 
-    /// Forgets the users, which those of a snapshot replace.
+    /// Forgets the users, before those of a snapshot are applied.
     pub(crate) fn clear_users(&mut self) {
         self.deleted.clear();
         self.unseen.extend(std::mem::take(&mut self.users).into_keys());
@@ -157,7 +159,7 @@ impl Logged {
 
     /// Returns the argument that turns a kind off.
     pub(crate) fn end(kind: Kind) -> Vec<u8> {
-        [if kind == Kind::Settings { NOTE } else { ENTRY }, END].concat().into_bytes()
+        if kind == Kind::Settings { Note::Settings.with(END) } else { Note::Users.with(END) }
     }
 }
 
@@ -165,7 +167,7 @@ fn encode_note(changes: &BTreeMap<Subject, Change>) -> Vec<u8> {
     let lines = changes
         .iter()
         .map(|(subject, change)| format!("{} {} {}\n", subject.name(), change.serial, change.value));
-    String::from_iter([NOTE.to_owned()].into_iter().chain(lines)).into_bytes()
+    Note::Settings.with(String::from_iter(lines))
 }
 
 fn encode_entry<'a>(changes: impl Iterator<Item = (&'a Subject, &'a Change)>) -> Vec<u8> {
@@ -177,7 +179,7 @@ fn encode_entry<'a>(changes: impl Iterator<Item = (&'a Subject, &'a Change)>) ->
             format!("serial {serial}\nuser {name} {value}\n")
         }
     });
-    String::from_iter([ENTRY.to_owned()].into_iter().chain(lines)).into_bytes()
+    Note::Users.with(String::from_iter(lines))
 }
 
 #[cfg(test)]
@@ -199,8 +201,8 @@ mod tests {
             (Subject::parse("notify-keyspace-events"), change(4, "")),
         ];
         let (mut first, mut copy) = (Logged::default(), Logged::default());
-        first.encode(changes.clone()).for_each(|argument| _ = first.apply(&argument));
-        first.note().into_iter().chain(first.users()).for_each(|argument| _ = copy.apply(&argument));
+        first.encode(changes.clone()).for_each(|argument| first.apply_own(&argument));
+        first.note().into_iter().chain(first.users()).for_each(|argument| copy.apply_own(&argument));
         for (subject, change) in changes {
             assert_eq!(copy.get(&subject), Some(&change));
             assert_eq!(Subject::parse(&subject.name()), subject);
@@ -210,8 +212,8 @@ mod tests {
     #[test]
     fn entries_without_serial_numbers_count_up() {
         let mut logged = Logged::default();
-        logged.apply(b"TANIST-USERS:user \"a\" \"on\"\nlater kind\nuser default off\n");
-        logged.apply(b"TANIST-USERS:delete \"a\"\n");
+        logged.apply_own(b"TANIST-USERS:user \"a\" \"on\"\nlater kind\nuser default off\n");
+        logged.apply_own(b"TANIST-USERS:delete \"a\"\n");
         assert_eq!(
             (logged.get(&Subject::user(b"a")), logged.get(&Subject::DefaultUser)),
             (Some(&change(2, "")), None)
@@ -222,7 +224,7 @@ mod tests {
     fn only_the_latest_deletions_are_kept() {
         let mut logged = Logged::default();
         for n in [0, 1, 0].into_iter().chain(2..=MAX_DELETED) {
-            logged.apply(format!("{ENTRY}delete {n}").as_bytes());
+            logged.apply(Kind::Users, format!("delete {n}").as_bytes());
         }
         assert!(logged.get(&Subject::user(b"0")).is_some());
         assert_eq!(

@@ -132,7 +132,7 @@ impl Applier {
         if kind == Kind::Exec { self.open.take() } else { None }
     }
 
-    /// Returns whether a command changes data and must run. Takes note of the others.
+    /// Returns whether a command changes data and must run. Records requests for acknowledgements.
     #[inline]
     pub(crate) fn must_run(&mut self, kind: Kind, args: Args<'_, '_>) -> bool {
         match kind {
@@ -173,8 +173,7 @@ impl Applier {
         }
     }
 
-    /// Returns the argument of a `PING`, if applied entries are appended to this node's log. It can be a marker or a change
-    /// of the group's members or users.
+    /// Returns the argument of a `PING`, which can be a note, if applied entries are appended to this node's log.
     #[inline]
     pub(crate) fn note<'a>(&self, kind: Kind, args: Args<'_, 'a>) -> Option<&'a [u8]> {
         (kind == Kind::Ping && self.records && args.len() == 2).then(|| args.at(1))
@@ -182,10 +181,9 @@ impl Applier {
 }
 
 impl Log {
-    /// R4: starts a new segment after a marker was applied; `length` is the marker's. Returns whether it did.
-    pub(crate) fn begin_history(&mut self, marker: Marker, length: usize, outs: &mut Outputs) -> bool {
+    /// R4: starts a new segment for a marker that begins `at` a position. Returns whether it did.
+    pub(crate) fn begin_history(&mut self, marker: Marker, at: LogPos, outs: &mut Outputs) -> bool {
         let current = self.lineage.current();
-        let at = LogPos(self.end().0 - length as u64);
         if marker.id == current.id || at < current.start {
             return false;
         }

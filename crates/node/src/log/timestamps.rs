@@ -4,8 +4,8 @@
 //! the backlog can have its position, also on a node that has only received them before its promotion. Where they begin
 //! or end, the log says so, because a backup would take the entries there for those of the last second that it has seen.
 
+use tanist_protocol::Note;
 use tanist_replication::Timestamp;
-use tanist_resp::encode_command;
 use tanist_types::{LogPos, Now};
 
 /// The state of the timestamps of a log.
@@ -39,16 +39,14 @@ impl super::Log {
         self.timestamps.until = Some(Until::Position(self.backlog_later()));
     }
 
-    /// Applies the argument of a `PING` from another log, if it is about times. Returns whether it is.
-    pub(crate) fn apply_time_note(&mut self, note: &[u8]) -> bool {
-        if note.starts_with(Timestamp::PREFIX.as_bytes()) {
-            (self.timestamps.until, self.timestamps.is_timed) = (Some(Until::Inherited), true);
-        } else if note == Timestamp::NONE {
-            self.timestamps = Timestamps::default();
-        } else {
-            return false;
-        }
-        true
+    /// Records that another log has a timestamp here.
+    pub(crate) fn inherit_timestamps(&mut self) {
+        (self.timestamps.until, self.timestamps.is_timed) = (Some(Until::Inherited), true);
+    }
+
+    /// Records that the timestamps of another log end here.
+    pub(crate) fn end_timestamps(&mut self) {
+        self.timestamps = Timestamps::default();
     }
 
     /// Whether the present second needs a timestamp.
@@ -65,10 +63,10 @@ impl super::Log {
         });
         let (until, mut entries) = (last.filter(|last| self.end() < *last).map(Until::Position), Vec::new());
         if until.is_none() || !self.timestamps.is_timed {
-            encode_command(&mut entries, &[b"PING", Timestamp::NONE]);
+            Note::Untimed.put("", &mut entries);
         }
         if until.is_some() {
-            timestamp.put(&mut entries);
+            Note::Time.put(timestamp, &mut entries);
         }
         self.append(&entries);
         self.timestamps = Timestamps { until, last: timestamp.second, is_timed: until.is_some() };

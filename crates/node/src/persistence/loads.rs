@@ -91,7 +91,7 @@ impl Node {
         self.load_snapshot_users(users.as_deref());
         outs.push(Output::Discard(self.data.replace(data)));
         self.load_ledger(&slots, now, outs);
-        self.load_notes(&notes);
+        self.load_notes(&notes, now, outs);
         self.note_loaded(keys, now, outs);
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
@@ -160,7 +160,7 @@ impl Node {
             if load.is_start() {
                 self.load_snapshot_users(base.users.as_deref());
                 self.load_ledger(&base.slots, now, outs);
-                self.load_notes(&base.notes);
+                self.load_notes(&base.notes, now, outs);
                 self.repl.election.note_source(base.consistency);
             }
             if load.is_start()

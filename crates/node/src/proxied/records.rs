@@ -10,12 +10,10 @@ use crate::clients::attachment::{MAX_UNCONFIRMED, SessionKey};
 use hashbrown::HashMap;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
+use tanist_protocol::Note;
 use tanist_protocol::session::{Rejection, Resume};
 use tanist_types::{LogPos, Mono};
 
-/// Begin the arguments of `PING` that contain a record, and the horizon of a snapshot.
-const RECORD: &[u8] = b"TANIST-R:";
-const HORIZON: &[u8] = b"TANIST-HORIZON:";
 /// Records are kept for one to two times this long. A proxy gives up after half of it.
 const RETENTION: Duration = Duration::from_secs(60);
 /// Maximum number of bytes that a session keeps besides its last record.
@@ -40,11 +38,12 @@ pub(crate) struct Record<'a> {
 
 impl<'a> Record<'a> {
     /// Length of a note without its `bytes`.
-    pub(crate) const HEAD: usize = RECORD.len() + size_of::<SessionKey>() + 3 * size_of::<u64>();
+    pub(crate) const HEAD: usize =
+        Note::Reply.prefix().len() + size_of::<SessionKey>() + 3 * size_of::<u64>();
 
     /// Appends the note.
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(RECORD);
+        out.extend_from_slice(Note::Reply.prefix().as_bytes());
         out.extend_from_slice(&self.key.0);
         out.extend_from_slice(
             [self.position.0, self.confirmed, self.end].map(u64::to_le_bytes).as_flattened(),
@@ -52,8 +51,9 @@ impl<'a> Record<'a> {
         out.extend_from_slice(self.bytes);
     }
 
-    fn parse(note: &'a [u8]) -> Option<Record<'a>> {
-        let (key, mut bytes) = note.strip_prefix(RECORD)?.split_first_chunk()?;
+    /// Parses the body of the note.
+    pub(crate) fn parse(body: &'a [u8]) -> Option<Record<'a>> {
+        let (key, mut bytes) = body.split_first_chunk()?;
         let mut number = || Some(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?));
         let (position, confirmed, end) = (LogPos(number()?), number()?, number()?);
         (bytes.len() as u64 <= end).then_some(Record {
@@ -104,14 +104,9 @@ pub(crate) struct Records {
 }
 
 impl Records {
-    /// Applies the argument of a `PING`, if it concerns sessions. The log so far ends at `end`.
-    pub(crate) fn apply(&mut self, note: &[u8], end: LogPos) {
-        if let Some(record) = Record::parse(note) {
-            self.begin_at(end);
-            self.add(record);
-        } else if let Some(text) = note.strip_prefix(HORIZON) {
-            self.horizon = str::from_utf8(text).ok().and_then(|text| text.parse().ok()).map(LogPos);
-        }
+    /// Takes the horizon of a snapshot.
+    pub(crate) fn set_horizon(&mut self, horizon: LogPos) {
+        self.horizon = Some(horizon);
     }
 
     /// Records that no later entry of a log that ends at `end` will be missed.
@@ -140,7 +135,7 @@ impl Records {
         }
     }
 
-    /// PS16: frees a quarter of the memory. The sessions keep their positions, so only those lose that have caused the shortage.
+    /// PS16: frees a quarter of the memory. The sessions keep their positions, so only the sessions with the largest replies lose them.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn drop_largest(&mut self) {
         let mut all = Vec::from_iter(self.sessions.iter_mut().filter(|(_, stored)| !stored.bytes.is_empty()));
@@ -217,7 +212,7 @@ impl Records {
 
     /// Returns the notes for a snapshot of a log that ends at `end`.
     pub(crate) fn notes(&self, end: LogPos, replies: Replies) -> Vec<Vec<u8>> {
-        let mut notes = vec![[HORIZON, self.horizon.unwrap_or(end).0.to_string().as_bytes()].concat()];
+        let mut notes = vec![Note::Horizon.with(self.horizon.unwrap_or(end).0.to_string())];
         for (&key, Stored { position, end, bytes }) in &self.sessions {
             let mut note = Vec::new();
             Record { key, position: *position, confirmed: 0, end: *end, bytes: &[] }.put(&mut note);
@@ -246,6 +241,15 @@ mod tests {
         Record { key: SessionKey([key; 16]), position: LogPos(position), confirmed, end, bytes }
     }
 
+    fn apply(records: &mut Records, note: &[u8]) {
+        match Note::split(note).unwrap() {
+            (Note::Horizon, body) => {
+                records.set_horizon(LogPos(str::from_utf8(body).unwrap().parse().unwrap()))
+            }
+            (_, body) => records.add(Record::parse(body).unwrap()),
+        }
+    }
+
     fn missed(records: &Records, key: u8, received: u64, position: u64) -> Option<String> {
         let (history, position) = (ReplId::from_bytes([0; 20]), LogPos(position));
         let resume = Resume { received, unanswered: 1, history, position, waited: Duration::ZERO };
@@ -272,7 +276,7 @@ mod tests {
         records.add(record(2, 20, 0, 1, b"b"));
         records.expire(LogPos(20), Mono::ZERO + RETENTION, 1);
         let mut loaded = Records::default();
-        records.notes(LogPos(20), Replies::Included).iter().for_each(|note| loaded.apply(note, LogPos::ZERO));
+        records.notes(LogPos(20), Replies::Included).iter().for_each(|note| apply(&mut loaded, note));
         for records in [&records, &loaded] {
             assert_eq!(missed(records, 1, 0, 9), None);
             assert_eq!(missed(records, 1, 1, 10).unwrap(), "");
@@ -297,7 +301,7 @@ mod tests {
         [&mut primary, &mut replica].into_iter().for_each(|node| node.add(record(1, 10, 0, 5, b"abcde")));
         for (received, rest) in [(2, "cde"), (9, "")] {
             primary.release(SessionKey([1; 16]), received);
-            primary.take_unlogged().for_each(|note| replica.apply(&note, LogPos(20)));
+            primary.take_unlogged().for_each(|note| apply(&mut replica, &note));
             assert_eq!(replica.notes(LogPos(20), Replies::Included)[1][Record::HEAD..], *rest.as_bytes());
             assert_eq!(missed(&replica, 1, received, 0).unwrap(), rest);
         }

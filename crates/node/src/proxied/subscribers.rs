@@ -8,10 +8,9 @@ use crate::clients::pubsub::{Pubsub, Subscription};
 use crate::clients::session::SessionId;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
+use tanist_protocol::Note;
 use tanist_types::{LogPos, Mono};
 
-/// Begins the argument of the `PING` that describes one subscription.
-const NOTE: &[u8] = b"TANIST-S:";
 /// For so long, a subscriber without a connection is counted.
 const ABSENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A subscription with a longer name is not logged, so its session cannot resume.
@@ -59,9 +58,9 @@ impl Subscribers {
         self.memory
     }
 
-    /// Applies the argument of a `PING`, if it describes a subscription.
-    pub(crate) fn apply(&mut self, note: &[u8], pubsub: &mut Pubsub) {
-        if let Some((session, topic, span)) = parse(note) {
+    /// Applies the body of a note.
+    pub(crate) fn apply(&mut self, body: &[u8], pubsub: &mut Pubsub) {
+        if let Some((session, topic, span)) = parse(body) {
             self.set(session, topic, span, pubsub);
         }
     }
@@ -248,11 +247,12 @@ fn size(topics: &Topics) -> usize {
 
 fn note(session: SessionKey, (kind, name): &OwnedTopic, span: &Span) -> Vec<u8> {
     let positions = [span.since, span.ended.unwrap_or_default()].map(|position| position.0.to_le_bytes());
-    [NOTE, &session.0, positions.as_flattened(), &[*kind as u8], name].concat()
+    [Note::Subscription.prefix().as_bytes(), &session.0, positions.as_flattened(), &[*kind as u8], name]
+        .concat()
 }
 
-fn parse(note: &[u8]) -> Option<(SessionKey, Topic<'_>, Span)> {
-    let (session, mut rest) = note.strip_prefix(NOTE)?.split_first_chunk()?;
+fn parse(body: &[u8]) -> Option<(SessionKey, Topic<'_>, Span)> {
+    let (session, mut rest) = body.split_first_chunk()?;
     let mut position = || Some(LogPos(u64::from_le_bytes(rest.split_off(..8)?.try_into().ok()?)));
     let span = Span { since: position()?, ended: Some(position()?).filter(|end| *end > LogPos::ZERO) };
     let (kind, name) = rest.split_first()?;

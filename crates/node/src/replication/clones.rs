@@ -5,6 +5,7 @@
 use super::Repl;
 use crate::commit::SILENCE;
 use crate::log::Log;
+use tanist_protocol::Note;
 use tanist_replication::{LastKnown, LinkId, Member, ReplicaLink, Roster};
 use tanist_types::{Epoch, Incarnation, LogPos, NodeId, Now};
 
@@ -44,7 +45,7 @@ impl Repl {
         let roster = Roster(members.nodes().iter().filter_map(last_known).collect());
         if roster != *before {
             let mut entry = Vec::new();
-            roster.put(&mut entry);
+            Note::Roster.put(&roster, &mut entry);
             log.append(&entry);
             self.election.adopt_roster(roster);
         }

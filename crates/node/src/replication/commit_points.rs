@@ -3,6 +3,7 @@
 use super::Repl;
 use crate::log::Log;
 use std::time::Duration;
+use tanist_protocol::Note;
 use tanist_replication::CommitPoint;
 use tanist_types::{LogPos, Mono};
 
@@ -47,7 +48,7 @@ impl Repl {
         let commit_point =
             CommitPoint { generation: identity.generation, history: log.lineage.current().id, pos };
         let mut entry = Vec::new();
-        commit_point.put(&mut entry);
+        Note::CommitPoint.put(commit_point, &mut entry);
         log.append(&entry);
         self.election.set_commit_point(commit_point);
     }

@@ -4,9 +4,9 @@ use super::rdb::RdbEncoder;
 use crate::snapshot::usage::StoredUse;
 use crate::values::commands::{CommandEncoder, put_library};
 use tanist_aof::{Header, put_timestamp};
-use tanist_cluster::COVERED_PREFIX;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{KeySet, Keyspace};
+use tanist_protocol::Note;
 use tanist_rdb::RdbVersion;
 use tanist_replication::Consistency;
 use tanist_resp::encode_command;
@@ -130,7 +130,7 @@ impl Producer {
                     .iter()
                     .for_each(|ledger| encode_command(&mut head, &[b"PING", ledger.as_bytes()]));
                 if let Some(slots) = info.covered.as_ref().filter(|_| total > 0 || info.ledger.is_some()) {
-                    encode_command(&mut head, &[b"PING", format!("{COVERED_PREFIX}{slots}").as_bytes()]);
+                    Note::Covered.put(slots, &mut head);
                 }
                 Encoder::Commands { encoder: Box::default(), head, position }
             }

@@ -8,17 +8,13 @@ mod key;
 
 pub use key::RemovalKey;
 
-use crate::Address;
+use crate::{Address, Note};
 use std::collections::BTreeMap;
 use std::fmt;
-use tanist_resp::encode_command;
 use tanist_types::{GroupId, NodeId, RunId};
 
 /// Maximum number of subjects in a list. Beyond it, the oldest removals are dropped.
 pub const MAX_REMOVALS: usize = 128;
-
-/// Begins the argument of the `PING` with a list. Redis and Valkey ignore it.
-const PREFIX: &str = "TANIST-REMOVALS:";
 
 /// The subject of a removal.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -225,22 +221,16 @@ impl Removals {
         Removals(text.split(',').filter_map(entry).take(MAX_REMOVALS).collect())
     }
 
-    /// Returns the argument of the `PING` that has this list as that of `group`. Snapshots contain it as a note.
+    /// Returns the note with this list as that of `group`.
     #[must_use]
     pub fn note(&self, group: GroupId) -> Vec<u8> {
-        format!("{PREFIX}{group}:{self}").into_bytes()
+        Note::Removals.with(format!("{group}:{self}"))
     }
 
-    /// Appends the list as a log entry.
-    pub fn put(&self, group: GroupId, out: &mut Vec<u8>) {
-        encode_command(out, &[b"PING", &self.note(group)]);
-    }
-
-    /// Parses the argument of a `PING`; `None` if it is not such a list.
+    /// Parses the body of such a note.
     #[must_use]
-    pub fn parse_note(argument: &[u8]) -> Option<(GroupId, Removals)> {
-        let (group, list) =
-            std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?.split_once(':')?;
+    pub fn parse_note(body: &str) -> Option<(GroupId, Removals)> {
+        let (group, list) = body.split_once(':')?;
         Some((group.parse().ok()?, Removals::parse(list)))
     }
 }

@@ -108,7 +108,9 @@ proptest! {
     fn list_round_trips_and_skips_later_entries(list in lists(9, 12)) {
         let group = GroupId::from_bytes([1; 20]);
         prop_assert_eq!(&Removals::parse(&format!("1/later/1/x=y,{list}/more")), &list);
-        prop_assert_eq!(Removals::parse_note(&list.note(group)), Some((group, list)));
+        let note = list.note(group);
+        let body = str::from_utf8(crate::Note::Removals.body_of(&note).unwrap()).unwrap();
+        prop_assert_eq!(Removals::parse_note(body), Some((group, list)));
     }
 
     #[test]

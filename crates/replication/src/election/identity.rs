@@ -1,13 +1,8 @@
 //! ID1, ID2, ID4, ID5: how a node gets and changes its identity, and stores its commit point.
 
 use super::ElectionState;
-use tanist_protocol::CommitPoint;
-use tanist_protocol::{Identity, Seal};
-use tanist_resp::encode_command;
+use tanist_protocol::{CommitPoint, Identity, Note, Seal};
 use tanist_types::{GroupId, Rng};
-
-/// Begins the argument of the `PING` that begins a generation within an epoch. Redis replicas ignore it.
-const PREFIX: &str = "TANIST-IDENTITY:";
 
 impl ElectionState {
     /// Returns the identity if it is sealed.
@@ -69,19 +64,14 @@ impl ElectionState {
         let (mut identity, mut entry) = (self.sealed_identity()?, Vec::new());
         identity.begin_generation(self.durable().vote.accepted, rng);
         self.set_identity(Some(identity));
-        encode_command(&mut entry, &[b"PING", format!("{PREFIX}{identity}").as_bytes()]);
+        Note::Generation.put(identity, &mut entry);
         Some(entry)
     }
 
-    /// Applies the argument of a `PING` if it is such an entry. The handshake may have brought a later generation already.
-    pub fn apply_generation(&mut self, argument: &[u8]) {
-        let logged = argument
-            .strip_prefix(PREFIX.as_bytes())
-            .and_then(|text| Identity::parse(std::str::from_utf8(text).ok()?));
-        if logged
-            .is_some_and(|new| self.identity_in(new.group).is_some_and(|own| new.replaces(own.generation)))
-        {
-            self.copy_identity(logged);
+    /// Applies such an entry. The handshake may have brought a later generation already.
+    pub fn apply_generation(&mut self, logged: Identity) {
+        if self.identity_in(logged.group).is_some_and(|own| logged.replaces(own.generation)) {
+            self.copy_identity(Some(logged));
         }
     }
 

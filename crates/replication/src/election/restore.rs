@@ -2,10 +2,10 @@
 
 use super::{AckFloor, DurableRole, ElectionState, PersistentState, Role};
 use crate::lineage::{Lineage, LogEnd, Segment};
-use crate::members::Members;
 use crate::persistent::{RestoreRecord, VoteRecord};
 use crate::roster::Roster;
 use tanist_recovery::guesses::{SKIPPED_EPOCHS, suggests_restore};
+use tanist_recovery::members::Members;
 use tanist_types::{Epoch, NodeId, ReplId, Rng};
 
 /// Ends the replication id that a restore begins. Data files have no generation, but all versions store their replication ids.

@@ -1,10 +1,10 @@
 //! T5: a restarted node becomes the primary again without an election. Also records what it needs for that.
 
 use super::{Address, DurableRole, ElectionState, PersistId, Role};
-use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
 use tanist_protocol::Partner;
+use tanist_recovery::members::Members;
 use tanist_types::Epoch;
 
 impl ElectionState {

@@ -6,9 +6,9 @@ use super::{
 };
 use crate::lease::Grants;
 use crate::lineage::Lineage;
-use crate::members::Members;
 use crate::persistent::{GroupSetting, LogRecord, Store};
 use std::collections::BTreeMap;
+use tanist_recovery::members::Members;
 use tanist_recovery::start::{Declaration, Listed, Start, Stored, before_loading, standing};
 use tanist_types::{Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 

@@ -21,9 +21,10 @@ fn received(c: &mut Group, link: SessionId) -> String {
 /// Returns the writes and timestamps among the new entries. A timestamp is given as the seconds since the test began.
 fn timeline(w: &mut World) -> Vec<String> {
     let shown = |entry: String| match entry.strip_prefix("PING ") {
-        Some(note) => {
-            Timestamp::parse_entry(note.as_bytes()).map(|at| (at.second - 1_700_000_000).to_string())
-        }
+        Some(note) => note
+            .strip_prefix("TANIST-TIME:")
+            .and_then(Timestamp::parse)
+            .map(|at| (at.second - 1_700_000_000).to_string()),
         None => entry.starts_with("SET").then_some(entry),
     };
     w.recorded().into_iter().filter_map(shown).collect()
