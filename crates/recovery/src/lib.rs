@@ -3,6 +3,7 @@
 //! | function | caller | result |
 //! |---|---|---|
 //! | [`start()`] | a node that has loaded its files | its role, and the repairs to make first |
+//! | [`resume()`] | a restarted primary that has asked its sentinels and replicas | resume, follow, copy back or wait |
 //! | [`may_copy`] | a node from which a replica requests the log | permission, or a refusal |
 //! | [`choose()`] | the sentinel that leads a failover | promote, wait or refuse |
 //! | [`next_members`] | a primary with quorum commit | the next list of members, or none |
@@ -31,7 +32,7 @@
 //!
 //! Write a function whose comment has an example of the loss that it prevents, call it where the order of its decision's rules is
 //! listed, and give it a reason in that decision's enum. For a rule that forbids a promotion, that place is the end of
-//! `successor` in `choose`. The tests fail until a case in `tests/cases` has that reason, and the
+//! `successor` in `choose`, and for one that forbids resuming it is `RULES` in `resume/guards.rs`. The tests fail until a case in `tests/cases` has that reason, and the
 //! manual's page of reasons is generated from the enums. Names such as B6 refer to `docs/internals/invariants.md`.
 
 #![forbid(unsafe_code)]
@@ -42,6 +43,7 @@ pub mod forks;
 pub mod guesses;
 pub mod members;
 mod reason;
+pub mod resume;
 pub mod start;
 pub mod trust;
 
@@ -52,4 +54,5 @@ pub use choose::{
 pub use copy::may_copy;
 pub use members::next_members;
 pub use reason::Reason;
+pub use resume::resume;
 pub use start::start;

@@ -72,10 +72,7 @@ pub use replicas::{ReplicaAction, ReplicaLine, Replicas, ReplicasConfig, Waiting
 pub use reserve::{Reserve, Resync, ResyncMemory, ResyncStage, ResyncVerdict};
 pub use resync::{FullSyncReason, Served, SyncDecision, SyncRequest};
 pub use roster::{LastKnown, Roster};
-pub use search::{
-    Answer, Awaited, Basis, Observed, PeerIx, Position, Question, ReplicaReport, ReplicaRole, RoleSearch,
-    Verdict,
-};
+pub use search::{PeerIx, RoleSearch};
 pub use standby::{NodeList, StandbyRecord};
 pub use state_file::{StateFileError, decode_state, encode_state};
 pub use sync_times::{SyncMeter, SyncTimes};

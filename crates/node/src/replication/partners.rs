@@ -4,7 +4,6 @@ use super::Repl;
 use crate::log::Log;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_config::ServerConfig;
 use tanist_protocol::Partner;
 use tanist_replication::{Address, LinkId, ReplicaLink};
 use tanist_types::{Mono, NodeId};
@@ -81,18 +80,6 @@ impl Repl {
             self.election.note_partners(&[partner]);
         }
         self.mark_dirty();
-    }
-
-    /// Returns whether a partner of this former primary may have replaced it: one does not reply, is a primary, or is idle.
-    /// Only the sentinels or an operator can decide then. A cache has no writes to protect.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(super) fn may_be_replaced_by_partner(&self, log: &Log, config: &ServerConfig) -> bool {
-        let Some(search) = self.role.search() else { return false };
-        let may_lead = |it: &Partner| {
-            !search.has_answer(&it.address) || self.rival() == Some(&it.address) || search.has_idle_peer()
-        };
-        let may_wait = config.has_persistence() && self.settings.no_one != super::NoOneLine::Decides;
-        may_wait && self.reported_partners(log).iter().any(may_lead)
     }
 
     /// Returns the partners for `TANIST STATUS`.

@@ -4,7 +4,9 @@ use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Upstream;
-use tanist_replication::{Address, Basis, Verdict};
+use tanist_recovery::Reason;
+use tanist_recovery::resume::{Basis, Lead, Verdict};
+use tanist_replication::Address;
 use tanist_types::Now;
 
 impl Node {
@@ -12,58 +14,18 @@ impl Node {
     pub(crate) fn search_role(&mut self, now: Now, outs: &mut Outputs) {
         match self.repl.next_verdict(&self.log, &self.clients, &self.config, now, outs) {
             None | Some(Verdict::Wait(_)) => {}
-            Some(Verdict::Resume(reason)) => self.resume(reason, now, outs),
-            Some(Verdict::Follow(primary, Basis::Configuration)) => {
-                self.follow_configured(primary, now, outs)
-            }
-            Some(Verdict::Follow(primary, reason)) => {
-                let by = match reason {
-                    Basis::Sentinels => "its sentinels name it",
-                    _ => "it took over while this node was down",
-                };
-                self.follow_found(primary, by, now, outs);
-            }
+            Some(Verdict::Resume(basis)) => self.resume(basis, now, outs),
+            Some(Verdict::Follow(primary, lead)) => self.follow_found(primary, lead, now, outs),
             Some(Verdict::Restore(from)) => self.begin_restore(from, now, outs),
         }
     }
 
-    fn resume(&mut self, reason: Basis, now: Now, outs: &mut Outputs) {
-        if let Some(ahead) = self.repl.out_of_reach(&self.log) {
-            outs.log(
-                LogLevel::Warning,
-                format!("Former replica {ahead} has newer data that cannot be copied back: it will be lost"),
-            );
+    fn resume(&mut self, basis: Basis, now: Now, outs: &mut Outputs) {
+        let text = format!("This node resumes as the primary: {basis}");
+        match basis.remedy() {
+            Some(warning) => outs.log(LogLevel::Warning, format!("{text}. {warning}")),
+            None => outs.log(LogLevel::Notice, text),
         }
-        if let Some(primary) =
-            self.repl.take_configured_primary(now, outs).filter(|_| reason != Basis::Sentinels)
-        {
-            return self.follow_found(primary, "the configuration names it", now, outs);
-        }
-        if let Some(rival) = self.repl.rival() {
-            let text = format!(
-                "Former replica {rival} is a primary too, and each of the two may have writes that the other lacks. If \
-                 they should be one group, send REPLICAOF to the one whose writes are to be discarded"
-            );
-            outs.log(LogLevel::Warning, text);
-        }
-        if let Some(silent) = self.repl.silent_replicas() {
-            let text = format!(
-                "The former replicas {silent} have not replied: writes that only they have will be lost"
-            );
-            outs.log(LogLevel::Warning, text);
-        }
-        let (level, why) = match reason {
-            Basis::Sentinels => (LogLevel::Notice, "a majority of the sentinels names this node"),
-            Basis::Replicas | Basis::Configuration => {
-                (LogLevel::Notice, "its former replicas can send nothing newer")
-            }
-            Basis::Alone => (LogLevel::Notice, "no other node has its data"),
-            Basis::Timeout => (
-                LogLevel::Warning,
-                "no decision within primary-resume-timeout. Writes that only other nodes have may be lost",
-            ),
-        };
-        outs.log(level, format!("This node resumes as the primary: {why}"));
         let members = self.repl.latest_members(&self.log).cloned();
         let election = &mut self.repl.election;
         let epoch = if election.may_resume() { election.resume() } else { election.promote_manually() };
@@ -76,8 +38,11 @@ impl Node {
         }
     }
 
-    fn follow_found(&mut self, primary: Address, why: &str, now: Now, outs: &mut Outputs) {
-        outs.log(LogLevel::Notice, format!("This node follows {primary}: {why}"));
+    fn follow_found(&mut self, primary: Address, lead: Lead, now: Now, outs: &mut Outputs) {
+        outs.log(LogLevel::Notice, format!("This node follows {primary}: {lead}"));
+        if lead == Lead::Configured {
+            return self.follow_configured(primary, now, outs);
+        }
         self.repl.election.set_primary(&primary);
         self.change_role(NewRole::Replica(primary), None, now, outs);
     }

@@ -154,8 +154,14 @@ impl Node {
                 self.repl.election.step_down();
                 self.take_role(outs);
             }
-            // The others change at most the floor and the standing.
-            _ => {}
+            // `end_loading` has stored the floor and the standing that these have led to.
+            Repair::VoteAfterShutdown
+            | Repair::VoteWithSyncedFile
+            | Repair::MarkBlank
+            | Repair::MarkOlderThanResync
+            | Repair::MarkBehindShard => {}
+            // It only warns.
+            Repair::IgnoreBackup => {}
         }
     }
 

@@ -7,6 +7,7 @@ mod choose;
 mod latest;
 mod may_copy;
 mod members;
+mod resume;
 mod start;
 
 use tanist_recovery::Reason;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use tanist_recovery::{Awaited, Merit, Obstacle, Reason, copy, members, start};
+use tanist_recovery::{Awaited, Merit, Obstacle, Reason, copy, members, resume, start};
 
 const INTRODUCTION: &str = "\
 <!-- Generated from the program. To update it: UPDATE_MANUAL=1 cargo test -p tanist --test manual -->
@@ -39,6 +39,18 @@ pub(crate) fn page() -> String {
             "The node makes these changes before it takes a role.",
         ),
         table::<start::Why>("Why a node has its first role", "The first reason that applies decides."),
+        table::<resume::Delay>(
+            "Why a restarted primary waits",
+            "A node that was a primary, or had no role, asks its sentinels and former replicas. It logs each of these reasons once.",
+        ),
+        table::<resume::Basis>(
+            "Why it resumes",
+            "The node logs `This node resumes as the primary` with the reason.",
+        ),
+        table::<resume::Lead>(
+            "Why it follows another node",
+            "The node logs `This node follows <address>` with the reason.",
+        ),
         table::<copy::Refusal>(
             "Why a replica keeps its data",
             "The source is the node that the replica was asked to follow. The replica does not copy it, and keeps trying.",

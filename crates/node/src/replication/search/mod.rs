@@ -1,4 +1,5 @@
-//! Finds the role of a restarted node: sends the questions of [`RoleSearch`] (rule T5) to sentinels and former replicas.
+//! Finds the role of a restarted node: sends the questions of [`RoleSearch`] (rule T5) to sentinels and former replicas, and
+//! collects the other facts for [`tanist_recovery::resume()`].
 //!
 //! Until then the node replies to `PING` and refuses commands that need data, with the reason. To sentinels of Redis
 //! and Valkey it is a primary that is still loading: as a replica without a primary it would cause a failover.
@@ -16,9 +17,10 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_recovery::resume::{Answer, Awaited, Caveat, Delay, Present, Question, Verdict};
 use tanist_recovery::start::Patience;
 use tanist_recovery::start::standing::has_outdated_files;
-use tanist_replication::{Address, Awaited, Basis, Observed, PeerIx, RoleSearch, Verdict};
+use tanist_replication::{Address, PeerIx, RoleSearch};
 use tanist_types::{Mono, Now, ReplId, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
@@ -33,17 +35,16 @@ const ASSIGNMENT: &str = "its sentinels to assign its role";
 #[derive(Debug)]
 pub(crate) struct Search {
     core: RoleSearch,
-    patience: Patience,
     /// Questions whose replies are incomplete, by exchange number.
     pending: BTreeMap<u64, PendingQuestion>,
     /// The address of each peer, and whether its last question used TLS.
     transports: BTreeMap<PeerIx, (Address, bool)>,
-    /// The configured primary; it is followed unless sentinels name another one.
-    configured: Option<Address>,
     /// The former replica from which the missing part of the log is being copied.
     restoring: Option<Address>,
-    /// The awaited event that was last logged.
-    awaited: Option<Awaited>,
+    /// The reason of the last wait.
+    delay: Option<Delay>,
+    /// The reasons that it has logged.
+    logged: Vec<Delay>,
     /// By sentinel: the primary in its last hello message, the time since which it names that one, and its session.
     hellos: BTreeMap<RunId, (Address, Mono, SessionId)>,
 }
@@ -58,14 +59,10 @@ impl Search {
         self.core.may_lack_data()
     }
 
-    /// Returns whether the peer at this address has replied to its last question.
-    pub(super) fn has_answer(&self, address: &Address) -> bool {
-        self.core.has_answer(address)
-    }
-
-    /// Returns whether a former replica has restarted too, and waits for a role.
-    pub(super) fn has_idle_peer(&self) -> bool {
-        self.core.has_restarted_replica()
+    /// Returns a former replica that does not accept this node's password.
+    fn refusing_replica(&self) -> Option<&Address> {
+        let mut replicas = self.core.peers().iter().filter(|peer| peer.question == Question::Position);
+        replicas.find(|peer| peer.answer == Some(Answer::Refused)).map(|peer| &peer.address)
     }
 
     /// When the search must continue.
@@ -90,19 +87,15 @@ impl Repl {
         now: Now,
     ) {
         let timeout = Duration::from_secs(config.primary_resume_timeout.into());
-        let timeout = Some(timeout).filter(|_| patience != Patience::Unlimited);
-        let mut core = RoleSearch::new(self.election.durable(), (&log.lineage, log.end()), timeout, now.mono);
-        if let Some(primary) = configured.clone().filter(|_| !self.election.durable().facts().is_watched()) {
-            core.prefer_configured(primary);
-        }
+        let loaded = (&log.lineage, log.end());
+        let core = RoleSearch::new(self.election.durable(), loaded, configured, patience, timeout, now.mono);
         let search = Some(Box::new(Search {
             core,
-            patience,
             pending: BTreeMap::new(),
             transports: BTreeMap::new(),
-            configured,
             restoring: None,
-            awaited: None,
+            delay: None,
+            logged: Vec::new(),
             hellos: BTreeMap::new(),
         }));
         self.role = Role::Recovering(Recovering { search, ..Recovering::default() });
@@ -115,8 +108,7 @@ impl Repl {
         }
     }
 
-    /// Sends the due questions. Returns the decision if there is one.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    /// Sends the due questions. Returns the verdict, unless that is to wait.
     pub(crate) fn next_verdict(
         &mut self,
         log: &Log,
@@ -129,96 +121,46 @@ impl Repl {
             return None;
         }
         self.send_questions(config, now, outs);
-        let own = self.copy.erased.unwrap_or((log.lineage.current().id, log.end()));
-        let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
-        let hellos = self.named_in_hellos(clients, now.mono);
-        let resumes = self.may_lead_unelected(log);
-        let is_fenced = !self.election.may_resume() && self.settings.no_one != super::NoOneLine::Decides;
-        let may_be_replaced = self.may_be_replaced_by_partner(log, config);
+        let present = self.facts_of_search(log, clients, config, now.mono);
         let search = self.role.search_mut()?;
-        let observed = Observed { assigning, hellos: &hellos };
-        let mut verdict = search.core.verdict(own, observed, now.mono);
-        if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
-            verdict = Verdict::Wait(Awaited::Assignment);
+        let (verdict, caveats) = search.core.verdict(&present, now.mono);
+        for caveat in caveats {
+            let is_harmless = matches!(caveat, Caveat::OutdatedPrimary(_));
+            outs.log(if is_harmless { LogLevel::Notice } else { LogLevel::Warning }, caveat.to_string());
         }
-        // Several nodes may have been fenced for the same leader, and each would begin the next epoch.
-        if is_fenced
-            && matches!(verdict, Verdict::Resume(Basis::Replicas | Basis::Alone))
-            && search.core.has_restarted_replica()
-        {
-            verdict = Verdict::Wait(Awaited::Assignment);
-        }
-        // ID8: a node that has not started yet may have replaced this one.
-        if self.last_primary.is_kept_idle() && matches!(verdict, Verdict::Resume(_)) {
-            verdict = Verdict::Wait(Awaited::Assignment);
-        }
-        // ID8: its sentinels may start later than the timeout, and have no record of that node.
-        if may_be_replaced && verdict == Verdict::Resume(Basis::Timeout) {
-            verdict = Verdict::Wait(Awaited::Sentinels);
-        }
-        let awaits_replicas = search.patience == Patience::ForReplicas && search.core.has_silent_follower();
-        if awaits_replicas && matches!(verdict, Verdict::Resume(_)) {
-            verdict = Verdict::Wait(Awaited::Replicas);
-        }
-        // A copy has broken off after the node had deleted its own data for it.
-        if self.copy.erased.is_some() && matches!(verdict, Verdict::Resume(_)) {
-            verdict = Verdict::Wait(Awaited::Replicas);
-        }
-        let Verdict::Wait(awaited) = verdict else { return Some(verdict) };
-        if search.awaited.replace(awaited) != Some(awaited) {
+        let Verdict::Wait(delay) = verdict else { return Some(verdict) };
+        search.delay = Some(delay);
+        if !search.logged.contains(&delay) {
+            search.logged.push(delay);
             let text = format!(
-                "This node restarted without a role and waits for {}. Act only if that lasts. {}",
+                "This node restarted without a role and waits for {}. The reason: {delay}. Act only if that lasts. {}",
                 self.awaited(log),
                 self.remedy(log)
             );
-            outs.log(if awaited == Awaited::Access { LogLevel::Warning } else { LogLevel::Notice }, text);
+            outs.log(if delay == Delay::Password { LogLevel::Warning } else { LogLevel::Notice }, text);
         }
         // The verdict may have added a question.
         self.send_questions(config, now, outs);
         None
     }
 
-    /// Returns a former replica with newer data that cannot be copied back, if this node resumes now.
-    pub(crate) fn out_of_reach(&self, log: &Log) -> Option<Address> {
-        let own = (log.lineage.current().id, log.backlog.end());
-        self.role.search()?.core.out_of_reach(own)
-    }
-
-    /// Returns a former replica that is a primary, and that this node does not follow.
-    pub(crate) fn rival(&self) -> Option<&Address> {
-        self.role.search()?.core.rival()
-    }
-
-    /// Returns the former replicas that have not reported their positions, as text.
-    pub(crate) fn silent_replicas(&self) -> Option<String> {
-        let silent: Vec<Address> = self.role.search()?.core.silent_replicas().cloned().collect();
-        (!silent.is_empty()).then(|| list(&silent))
-    }
-
-    /// Returns the configured primary, once, unless it is a replica of this node.
-    pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
-        // Without sentinels the search gets here only if it is one.
-        let (is_watched, was_elected) =
-            (self.election.durable().facts().is_watched(), self.belongs_to_group());
-        let search = self.role.search_mut()?;
-        let primary = search.configured.take()?;
-        // An election does not rewrite the configuration file, and that address may belong to another group by now.
-        if was_elected {
-            outs.log(
-                LogLevel::Notice,
-                format!("The configured primary {primary} is from before the last election"),
-            );
-            return None;
+    fn facts_of_search(&self, log: &Log, clients: &Clients, config: &ServerConfig, now: Mono) -> Present {
+        let is_declared = self.settings.no_one == super::NoOneLine::Decides;
+        // A cache has no writes to protect.
+        let partners =
+            if config.has_persistence() && !is_declared { self.reported_partners(log) } else { Vec::new() };
+        Present {
+            end: self.copy.erased.unwrap_or((log.lineage.current().id, log.end())),
+            has_erased: self.copy.erased.is_some(),
+            assigning: clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count(),
+            hellos: self.named_in_hellos(clients, now),
+            is_watched: self.election.durable().facts().is_watched(),
+            was_elected: self.belongs_to_group(),
+            may_lead_unelected: self.may_lead_unelected(log),
+            is_fenced: !self.election.may_resume() && !is_declared,
+            is_kept_idle: self.last_primary.is_kept_idle(),
+            partners: partners.into_iter().map(|partner| partner.address).collect(),
         }
-        if is_watched && search.core.is_own_replica(&primary, now.mono) != Some(true) {
-            return Some(primary);
-        }
-        let text = format!(
-            "The configured primary {primary} is a replica of this node, so this node does not follow it. Run CONFIG \
-             REWRITE to update the configuration file, or FAILOVER to change the roles"
-        );
-        outs.log(LogLevel::Warning, text);
-        None
     }
 
     /// Records that the newer data of a former replica is being copied.
@@ -279,7 +221,9 @@ impl Repl {
         let known = &self.election.durable().contacts.peers;
         let answered = |id: &RunId| {
             let sentinel = known.sentinels().iter().find(|s| s.id == *id);
-            sentinel.is_some_and(|s| search.core.has_answer(&s.address))
+            sentinel.is_some_and(|s| {
+                search.core.peers().iter().any(|peer| peer.address == s.address && peer.has_answered())
+            })
         };
         let classic = |id: SessionId| clients.sessions.get(id).is_some_and(|s| !s.is_tanist_sentinel());
         let hellos = search.hellos.iter().filter(|(id, (_, since, session))| {
@@ -357,7 +301,7 @@ impl Repl {
         if self.awaits_group(log) && !self.is_sought(log) {
             return format!("{ASSIGNMENT}, or for 'CONFIG SET quorum-commit yes' to begin a new group");
         }
-        match search.awaited {
+        match search.delay.map(Delay::awaited) {
             Some(Awaited::Sentinels) => {
                 format!("a majority of its {} sentinels to name the primary", peers.sentinels().len())
             }
@@ -366,7 +310,7 @@ impl Repl {
             Some(Awaited::Access) => format!(
                 "its former replica {} to accept its password: it may have newer data. Set 'primaryauth' and \
                  'primaryuser' on this node. A replica without a password needs 'protected-mode no'",
-                search.core.refusing_replica().map(Address::to_string).unwrap_or_default()
+                search.refusing_replica().map(Address::to_string).unwrap_or_default()
             ),
             Some(Awaited::Assignment) | None => ASSIGNMENT.to_owned(),
         }

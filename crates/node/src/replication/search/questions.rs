@@ -6,7 +6,8 @@ use crate::replication::Repl;
 use std::collections::BTreeMap;
 use tanist_config::ServerConfig;
 use tanist_protocol::{NodeRole, Request};
-use tanist_replication::{Address, Answer, PeerIx, Question, ReplicaReport, ReplicaRole};
+use tanist_recovery::resume::{Answer, Question, ReplicaReport, ReplicaRole};
+use tanist_replication::{Address, PeerIx};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_text::lossless;
 use tanist_types::{Epoch, LogPos, Now, RunId};
@@ -76,7 +77,7 @@ impl Repl {
                     && search
                         .transports
                         .get(&peer)
-                        .is_some_and(|(_, tls)| *tls == search.core.is_reached(peer));
+                        .is_some_and(|(_, tls)| *tls == search.core.peers()[peer.0].answer.is_some());
             search.transports.insert(peer, (Address { host: host.clone(), port }, tls));
             outs.push(Output::Exchange { number, host, port, tls, identity: Vec::new(), bytes });
         }
