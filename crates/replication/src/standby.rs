@@ -5,7 +5,8 @@
 use crate::election::{Address, ElectionState};
 use crate::persistent::Contacts;
 use crate::state_file::{encode_address, parse_address};
-use tanist_protocol::{Identity, Note, Seal};
+use std::fmt;
+use tanist_protocol::{Identity, Seal};
 use tanist_types::{GroupId, Rng};
 
 /// Maximum number of addresses in a [`NodeList`].
@@ -19,16 +20,16 @@ const MAX_UNLISTED: usize = 3;
 pub struct NodeList(pub Vec<Address>);
 
 impl NodeList {
-    /// Appends it as a log entry.
-    pub fn put(&self, out: &mut Vec<u8>) {
-        let words: Vec<String> = self.0.iter().map(encode_address).collect();
-        Note::Nodes.put(words.join(" "), out);
-    }
-
-    /// Parses the body of that entry.
+    /// Parses the body of its note.
     #[must_use]
     pub fn parse(text: &str) -> Option<NodeList> {
         text.split_ascii_whitespace().take(MAX_LISTED).map(parse_address).collect::<Option<_>>().map(NodeList)
+    }
+}
+
+impl fmt::Display for NodeList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.0.iter().map(encode_address)).join(" "))
     }
 }
 
@@ -103,11 +104,7 @@ mod tests {
     #[test]
     fn list_is_parsed_as_it_is_written() {
         for list in [NodeList(Vec::new()), NodeList(vec![at(1), at(2)])] {
-            let mut entry = Vec::new();
-            list.put(&mut entry);
-            let argument = entry.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
-            let body = str::from_utf8(Note::Nodes.body_of(argument).unwrap()).unwrap();
-            assert_eq!(NodeList::parse(body), Some(list));
+            assert_eq!(NodeList::parse(&list.to_string()), Some(list));
         }
         assert_eq!(NodeList::parse("h"), None);
     }

@@ -27,8 +27,8 @@ impl Node {
 
     /// Tends the members of a primary: founds the group if an operator has asked for it, and lets the list follow the
     /// running nodes.
-    pub(crate) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
-        if self.is_replica() || self.is_log_frozen() || self.is_loading() || self.saving.reloading.is_some() {
+    pub(super) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
+        if self.is_log_frozen() || self.is_loading() || self.saving.reloading.is_some() {
             return;
         }
         self.commit.excuse_own_stall(now.mono);
@@ -60,8 +60,11 @@ impl Node {
             return;
         }
         self.repl.update_roster(&mut self.log);
-        if self.pings_replicas() {
-            self.repl.log_commit_point(&mut self.log, now.mono);
+        let committed = self.copies().committed();
+        if self.pings_replicas()
+            && let Some(mut primary) = self.repl.as_primary()
+        {
+            primary.log_commit_point(committed, &mut self.log, now.mono);
         }
         if self.commit.quorum.refresh(self.repl.copies(&self.log), now.mono) {
             let fate = if self.awaits_majority() { "wait" } else { "are refused" };
@@ -150,7 +153,7 @@ impl Node {
         }
     }
 
-    /// The same after a full resync. A copy without a list does not show that an operator has turned quorum commit off.
+    /// Sets `quorum-commit` after a full resync. A copy without a list does not show that an operator has turned quorum commit off.
     pub(crate) fn adopt_setting_of_copy(&mut self) {
         if self.config.quorum_commit.is_required() {
             self.adopt_setting(QuorumCommit::Auto);
@@ -252,9 +255,7 @@ impl Node {
         let changed = &mut self.commit.quorum.changed;
         *changed = difference.or(changed.take()).filter(|_| members.is_some());
         news.into_iter().for_each(|(level, text)| outs.log(level, text));
-        let mut entry = Vec::new();
-        Note::Members.put(members.as_ref().map_or(NO_MEMBERS.into(), Members::to_string), &mut entry);
-        self.log.append(&entry);
+        self.log.append_note(Note::Members, members.as_ref().map_or(NO_MEMBERS.into(), Members::to_string));
         self.log.lineage.set_members(members);
         self.repl.note_members(&self.log);
         self.log.configured_at = self.log.end();

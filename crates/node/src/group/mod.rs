@@ -1,5 +1,6 @@
 //! This node in its group: what each step of replication means for the other components.
 //!
+//! - `upkeep`: what follows each of these steps; `notes`: the facts in the log besides writes.
 //! - `members`: the members of a group with quorum commit; `next_members`: their next list; `removals`: those that operators have removed;
 //!   `settings`: the directives and users that the log carries; `setting_files`: their lines in the files.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
@@ -26,10 +27,10 @@ mod setting_files;
 mod settings;
 mod stall;
 mod sync;
+mod upkeep;
 
 use crate::clients::session::{Session, SessionId};
 use crate::input::Stopped;
-use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::attempt_of;
@@ -54,17 +55,6 @@ impl Node {
         self.repl.is_replica()
     }
 
-    /// Calls [`Node::after_replication`] if the step has changed anything that concerns it.
-    #[inline]
-    pub(crate) fn follow_replication(&mut self, now: Now, outs: &mut Outputs) {
-        if self.repl.is_dirty() {
-            self.repl.state_file.retry_at = Mono::ZERO;
-            self.after_replication(now, outs);
-        } else if !self.repl.has_published(&self.log, &self.commit, &self.clients) {
-            self.after_replication(now, outs);
-        }
-    }
-
     /// Passes new log entries to the replicas and to the append-only file, if there are any.
     #[inline]
     pub(crate) fn send_log(&mut self, now: Now, outs: &mut Outputs) {
@@ -76,58 +66,6 @@ impl Node {
         if self.repl.replicas.links.has_observers() {
             self.serve_observers(now, outs);
         }
-    }
-
-    /// Runs after every step of replication: applies grants, sends new log entries, writes the state file and publishes
-    /// changes.
-    pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
-        self.repl.mark_clean();
-        if self.repl.last_primary.is_forgotten() {
-            self.repl.expect_writers(now.mono);
-        }
-        self.repl.track_last_primary(&self.log, outs);
-        self.track_declaration();
-        self.watch_restore(now, outs);
-        self.repl.track_restore(now);
-        self.repl.track_copies(now, outs);
-        self.repl.note_departures(&self.log);
-        if self.repl.is_fresh_replica() {
-            self.repl.election.enter_group();
-            if self.repl.is_standby() {
-                self.track_observed_primary(outs);
-            }
-            self.repl.restrict_source();
-            self.repl.drop_stored_members(&self.log);
-        }
-        self.repl.track_durability(&self.log, &self.config, now);
-        if self.log.file.stage == Stage::Planned && self.log.rewrites.last_ok && self.log.has_members() {
-            // After a full resync, the majority may wait for the new base file.
-            self.rewrite_if_due(now, outs);
-        }
-        self.repl.track_departure(&self.log, now.mono);
-        self.tend_members(now, outs);
-        if self.repl.replicas.links.has_observers() && self.pings_replicas() {
-            self.repl.log_nodes(&mut self.log);
-        }
-        self.review_reads(outs);
-        self.tend_waiting_clients(now, outs);
-        self.end_forming();
-        self.tend_settings(now, outs);
-        if self.repl.election.has_waiters() {
-            let granted = self.repl.election.granted_now();
-            self.apply_granted(granted, now, outs);
-        }
-        if self.repl.replicas.sent_up_to != self.log.end() {
-            self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);
-        }
-        self.repl.write_state_if_due(&self.log, now, outs);
-        self.track_disk(now, outs);
-        let is_stopping = self.shutdown.awaits_switchover() && !self.awaits_second_copy();
-        let shutdown = self.shutdown.running.as_ref().filter(|_| is_stopping).map(|ending| ending.request);
-        if let Some(primary) = self.repl.role.primary_mut() {
-            primary.handover.shutdown = shutdown;
-        }
-        self.repl.publish_state(&self.log, &self.commit, &self.clients, outs);
     }
 
     /// Records the checksum of the current snapshot file.

@@ -78,12 +78,15 @@ impl Node {
         }
         if let Some(kind) = observer {
             if kind == Observer::Standby && is_first {
-                self.repl.greet_standby(&self.log);
+                if let Some(mut primary) = self.repl.as_primary() {
+                    primary.greet_standby(&self.log);
+                }
+                self.repl.mark_dirty();
             }
             return;
         }
-        if !was_online {
-            self.repl.repeat_commit_point(&self.log);
+        if !was_online && let Some(mut primary) = self.repl.as_primary() {
+            primary.repeat_commit_point(&self.log);
         }
         // Writes have waited for a rewrite or a second copy.
         if (is_new || !was_online) && self.log.lacks_base() {

@@ -28,6 +28,7 @@ use load::FileLoad;
 use reload::FormerData;
 use request::SharedRequest;
 use rewrite::Rewrites;
+use tanist_protocol::Note;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
 use tanist_resp::Piece;
 use tanist_types::{DbIndex, Epoch, LogPos, Mono, ReplId};
@@ -190,6 +191,13 @@ impl Log {
         Marker { group: group.unwrap_or("-").to_owned(), epoch, id }.put(&mut marker);
         self.backlog.add_checkpoint(self.selected_db());
         self.append(&marker);
+    }
+
+    /// Appends a note as an entry of its own.
+    pub(crate) fn append_note(&mut self, note: Note, body: impl std::fmt::Display) {
+        let mut entry = Vec::new();
+        note.put(body, &mut entry);
+        self.append(&entry);
     }
 
     /// Appends a request for acknowledgements.

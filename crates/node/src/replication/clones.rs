@@ -44,9 +44,7 @@ impl Repl {
         };
         let roster = Roster(members.nodes().iter().filter_map(last_known).collect());
         if roster != *before {
-            let mut entry = Vec::new();
-            Note::Roster.put(&roster, &mut entry);
-            log.append(&entry);
+            log.append_note(Note::Roster, &roster);
             self.election.adopt_roster(roster);
         }
     }

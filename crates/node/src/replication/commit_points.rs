@@ -1,6 +1,7 @@
 //! ID5: a primary with quorum commit logs how far its writes are committed, and each node keeps the last such [`CommitPoint`].
 
 use super::Repl;
+use super::views::AsPrimary;
 use crate::log::Log;
 use std::time::Duration;
 use tanist_protocol::Note;
@@ -27,45 +28,43 @@ impl CommitPoints {
     }
 }
 
-impl Repl {
-    /// Appends a commit point to the log if one is due.
-    pub(crate) fn log_commit_point(&mut self, log: &mut Log, now: Mono) {
-        let Some(commit_points) = self.role.primary_mut().map(|primary| &mut primary.commit_points) else {
-            return;
-        };
-        if now < commit_points.not_before {
+impl AsPrimary<'_> {
+    /// Appends a commit point to the log if one is due. The log is `committed` up to that position.
+    pub(crate) fn log_commit_point(&mut self, committed: LogPos, log: &mut Log, now: Mono) {
+        let points = &mut self.own.commit_points;
+        if now < points.not_before {
             return;
         }
-        if commit_points.planned.is_none() && commit_points.changes != log.changes {
-            (commit_points.changes, commit_points.planned) = (log.changes, Some(log.end()));
+        if points.planned.is_none() && points.changes != log.changes {
+            (points.changes, points.planned) = (log.changes, Some(log.end()));
         }
-        let Some((planned, identity)) = commit_points.planned.zip(self.election.sealed_identity()) else {
-            return;
-        };
-        let pos = self.copies(log).committed();
-        let Some(primary) = self.role.primary_mut().filter(|_| pos >= planned) else { return };
-        (primary.commit_points.planned, primary.commit_points.not_before) = (None, now + PERIOD);
-        let commit_point =
-            CommitPoint { generation: identity.generation, history: log.lineage.current().id, pos };
-        let mut entry = Vec::new();
-        Note::CommitPoint.put(commit_point, &mut entry);
-        log.append(&entry);
-        self.election.set_commit_point(commit_point);
+        let Some(identity) = self.election.sealed_identity() else { return };
+        if points.planned.take_if(|planned| committed >= *planned).is_some() {
+            points.not_before = now + PERIOD;
+            let point = CommitPoint {
+                generation: identity.generation,
+                history: log.lineage.current().id,
+                pos: committed,
+            };
+            log.append_note(Note::CommitPoint, point);
+            self.election.set_commit_point(point);
+        }
     }
 
     /// Plans a commit point for a new replica, because a snapshot has none. A generation without writes needs none.
     pub(crate) fn repeat_commit_point(&mut self, log: &Log) {
-        let stored = self.election.durable();
-        let has_writes = stored
-            .log
+        let stored = &self.election.durable().log;
+        if stored
             .commit_point
-            .zip(stored.log.identity)
-            .is_some_and(|(commit_point, own)| commit_point.generation == own.generation);
-        if let Some(primary) = self.role.primary_mut().filter(|_| has_writes) {
-            primary.commit_points.planned.get_or_insert(log.end());
+            .zip(stored.identity)
+            .is_some_and(|(point, own)| point.generation == own.generation)
+        {
+            self.own.commit_points.planned.get_or_insert(log.end());
         }
     }
+}
 
+impl Repl {
     /// Returns the commit point, as far as a log with quorum commit has it. The loaded files may end before the stored one.
     pub(super) fn commit_point(&self, log: &Log) -> Option<CommitPoint> {
         let stored = self.election.durable().log.commit_point.filter(|_| log.has_members())?;

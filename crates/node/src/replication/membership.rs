@@ -47,13 +47,6 @@ impl Repl {
         !self.is_replica() || self.is_fresh_replica() && self.role.upstream().is_some_and(is_complete)
     }
 
-    /// Removes the members from the state file of a replica whose group has turned out to have none.
-    pub(crate) fn drop_stored_members(&mut self, log: &Log) {
-        if !log.has_members() && !self.is_resuming() && self.has_current_members(log) {
-            self.election.note_no_members();
-        }
-    }
-
     /// Whether the group uses quorum commit, also if this node has lost the log with its members.
     pub(crate) fn expects_members(&self, log: &Log) -> bool {
         let may_have_lost = !self.has_current_members(log);

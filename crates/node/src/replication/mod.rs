@@ -7,6 +7,7 @@
 //!   (receiving its snapshot); a restarted node has `search` (the search for a role, with the nodes that `peers` and `hello`
 //!   have recorded) or `last_primary` (whether its sentinels still have a record of that). `partners` lists the nodes that
 //!   sentinels without such a record wait for.
+//! - `views`: what only a primary, or only a replica with a link, does to its state.
 //! - `former_primary`: the clients that take this replica for the primary; `reads`: the requests that confirm its reads.
 //! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
 //!   `throttle`: writers that wait for them; `stragglers`: those that were too slow;
@@ -58,6 +59,7 @@ mod stragglers;
 mod sync;
 mod throttle;
 mod upstream;
+mod views;
 mod wait;
 
 pub(crate) use attach::ip_of;

@@ -7,23 +7,10 @@ use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
 use tanist_protocol::{Identity, Seal, SyncRefusal};
 use tanist_recovery::copy::{Offer, Preconditions, Refusal, Replica, may_copy};
-use tanist_replication::{LinkId, Members, Observer, PsyncRequest, Relation, Sender};
+use tanist_replication::{LinkId, Members, Observer, PsyncRequest, Relation};
 use tanist_types::{GroupId, LogPos, NodeId, Rng, ShardId};
 
 impl Repl {
-    /// Once this node has the log of the chosen primary, it belongs to that group.
-    pub(crate) fn restrict_source(&mut self) {
-        let Some(up) = self.role.upstream_mut().filter(|up| !up.copies_back() && up.link.is_streaming())
-        else {
-            return;
-        };
-        if up.source == Source::Any {
-            up.source = Source::Group;
-        }
-        let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
-        self.election.note_followed(primary.map(|state| state.node));
-    }
-
     /// The last members that this node has seen, if it is one of several.
     pub(super) fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
         let stored = self.election.durable();

@@ -1,11 +1,11 @@
-//! The search of a standby for the primary of its group, and the addresses that a primary logs for that.
+//! The search of a standby for the primary of its group.
 //!
 //! A standby tries one address after the other. Its preconditions (OB3) keep it from copying a node that is not that primary.
 
 use super::{Repl, Source};
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, DurableRole, LinkFault, NodeList, Observer};
+use tanist_replication::{Address, DurableRole, LinkFault, Observer};
 
 /// Which address a standby tries next.
 #[derive(Debug, Default)]
@@ -87,45 +87,6 @@ impl Repl {
             && let Some(address) = up.rotation.advance(&up.address, &known)
         {
             up.address = address;
-        }
-    }
-
-    /// Stores the primary whose log a standby receives. Returns its address if that is another one than before.
-    pub(crate) fn note_observed_primary(&mut self) -> Option<Address> {
-        let up = self.role.upstream()?;
-        let moved = match &self.election.durable().role {
-            DurableRole::Replica(former) if *former != up.address => {
-                Some((former.clone(), up.address.clone()))
-            }
-            _ => None,
-        };
-        if let Some((former, found)) = &moved {
-            self.election.replace_observed_primary(former.clone(), found);
-        }
-        self.election.note_followed(up.primary_state().map(|primary| primary.node));
-        moved.map(|(_, found)| found)
-    }
-
-    /// Has a primary log its replicas and its commit point again, because the snapshot of a new standby has neither.
-    pub(crate) fn greet_standby(&mut self, log: &Log) {
-        if let Some(primary) = self.role.primary_mut() {
-            primary.logged_nodes = None;
-        }
-        self.repeat_commit_point(log);
-        self.mark_dirty();
-    }
-
-    /// Appends the addresses of a primary's replicas to the log, if they have changed and a standby is connected.
-    pub(crate) fn log_nodes(&mut self, log: &mut Log) {
-        let replicas = self.election.durable().contacts.peers.replicas();
-        let mut observers = self.replicas.links.observers();
-        if let Some(primary) = self.role.primary_mut()
-            && primary.logged_nodes.as_ref().is_none_or(|logged| logged.0 != replicas)
-            && observers.any(|(_, link)| link.info.observer == Some(Observer::Standby) && link.is_online())
-        {
-            let mut entry = Vec::new();
-            primary.logged_nodes.insert(NodeList(replicas.to_vec())).put(&mut entry);
-            log.append(&entry);
         }
     }
 }

@@ -52,14 +52,6 @@ impl Node {
         self.change_role(NewRole::Replica(first), by, now, outs);
     }
 
-    /// Records the primary of a standby whose link is up.
-    pub(crate) fn track_observed_primary(&mut self, outs: &mut Outputs) {
-        if let Some(found) = self.repl.note_observed_primary() {
-            outs.log(LogLevel::Notice, format!("This standby has found the primary of its group at {found}"));
-            self.config.replicaof = Some(PrimaryAddr { host: found.host, port: found.port });
-        }
-    }
-
     /// OB4: makes a standby the primary of a new group, and its only member if the observed one uses quorum commit.
     ///
     /// # Errors
