@@ -14,7 +14,7 @@ use tanist_types::{Id, LogPos, Mono};
 fuzz_target!(|data: &[u8]| {
     let address = Address { host: "a".to_owned(), port: 1 };
     let (mut survey, mut now) = (Survey::new(vec![address.clone()]), Mono::ZERO);
-    let mut client = Client::new(Id::from_bytes([1; 20]), address.clone(), now);
+    let mut client = Client::new(Id::from_bytes([1; 20]), address.clone(), tanist_node::find_command, now);
     for (kind, bytes) in data.split(|byte| *byte == b'|').filter_map(<[u8]>::split_first) {
         let mut result = Ok(());
         match kind {

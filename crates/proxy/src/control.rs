@@ -20,7 +20,6 @@ use crate::counts::Count;
 use crate::dialer::Dialer;
 use crate::follower::Follower;
 use crate::relaying::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE};
-use crate::session::replacement;
 use crate::workers::Worker;
 use crate::{Shared, lock};
 
@@ -89,7 +88,7 @@ pub(crate) async fn confirm(follower: &Follower, worker: &Worker) -> ! {
 
 /// Reads the reports of whichever node is the primary.
 pub(crate) async fn watch(follower: &Follower, shared: &Shared) -> ! {
-    let disconnected = || shared.suspects().disconnected(shared.clock.mono());
+    let disconnected = || lock(&shared.suspects).disconnected(shared.clock.mono());
     follow(follower, shared, async |node| read_reports(node, shared, &shared.suspects).await, disconnected)
         .await
 }
@@ -108,7 +107,7 @@ async fn follow(
             tokio::select! {
                 biased;
                 _ = keep(shared, || serve(address)) => {}
-                () = replacement(&mut primary, Some(address)) => {}
+                _ = primary.wait_for(|named| named.as_ref().is_some_and(|named| named != address)) => {}
             }
             left();
         } else {

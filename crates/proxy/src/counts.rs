@@ -26,6 +26,11 @@ impl Count {
         self.0.fetch_add(more, Relaxed) + more
     }
 
+    /// Returns a part of this number, which is zero at first.
+    pub(crate) fn share(&self) -> Share<'_> {
+        Share { of: self, value: 0 }
+    }
+
     /// Adds one until the result is dropped.
     pub(crate) fn enter(&self) -> Share<'_> {
         self.increment();

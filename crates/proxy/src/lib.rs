@@ -21,6 +21,7 @@ mod pool;
 mod reasons;
 mod relaying;
 mod session;
+mod upstream;
 mod workers;
 
 use std::collections::BTreeMap;
@@ -222,10 +223,6 @@ impl Options {
 impl Shared {
     fn log(&self, message: impl Display) {
         (self.log)(&message);
-    }
-
-    fn suspects(&self) -> MutexGuard<'_, Suspects> {
-        lock(&self.suspects)
     }
 
     /// Returns when the proxy begins to exit.

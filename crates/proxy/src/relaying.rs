@@ -1,12 +1,16 @@
-//! What the relays for groups and for clusters have in common.
+//! The limits, the timer and the reports that the relays for groups and for clusters share.
 
 use std::cell::RefCell;
 use std::io;
+use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tanist_link::Transport;
-use tanist_proxy_core::{End, Interruption};
+use tanist_proxy_core::End;
+use tanist_runtime::clock::Clock;
+use tanist_types::Mono;
+use tokio::time::{Sleep, sleep};
 
 use crate::{Shared, reasons};
 
@@ -17,9 +21,6 @@ pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limits of the pause between two attempts.
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(3);
 pub(crate) const MAX_PAUSE: Duration = Duration::from_millis(500);
-/// The minimum pause after a failed connection, for each client that waits. Otherwise their attempts would keep the proxy busy when
-/// the next primary appears.
-const PAUSE_PER_CLIENT: Duration = Duration::from_micros(30);
 
 thread_local! {
     /// All connections read into one buffer, so that an idle one needs none.
@@ -27,12 +28,6 @@ thread_local! {
 }
 
 impl Shared {
-    /// Returns the pause before another attempt with the same node. It grows by a tenth.
-    pub(crate) fn next_pause(&self, last: Duration, why: Interruption) -> Duration {
-        let crowd = if why == Interruption::Lost { self.counts.held.get() as u32 } else { 0 };
-        (last + last / 10).max(crowd * PAUSE_PER_CLIENT).clamp(MIN_PAUSE, MAX_PAUSE)
-    }
-
     /// Reports why the proxy closes a client, and how many replies that has abandoned. Of many equal messages, only a few are printed.
     pub(crate) fn report_end(&self, end: End, abandoned: usize) {
         if let Some(reason) = reasons::of_end(end)
@@ -48,6 +43,30 @@ impl Shared {
                 "a client has left before the replies to {abandoned} of its commands, which have run ({total} so far). An element \
                  that they have popped is lost; set the timeout of its library above the time of a failover"
             ));
+        }
+    }
+}
+
+/// The timer of one client. It runs until something may be due, and is not moved for each command.
+#[derive(Default)]
+pub(crate) struct Alarm(Option<(Mono, Pin<Box<Sleep>>)>);
+
+impl Alarm {
+    /// Returns whether `due` has come. Otherwise the task is woken then at the latest.
+    #[inline]
+    pub(crate) fn has_come(&mut self, due: Option<Mono>, clock: Clock, cx: &mut Context<'_>) -> bool {
+        let Some(due) = due else { return false };
+        loop {
+            let timer = self.0.as_mut().filter(|(at, _)| *at <= due);
+            if timer.is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_pending()) {
+                return false;
+            }
+            let left = due.since(clock.mono());
+            if left.is_zero() {
+                self.0 = None;
+                return true;
+            }
+            self.0 = Some((due, Box::pin(sleep(left))));
         }
     }
 }

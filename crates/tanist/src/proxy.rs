@@ -43,6 +43,7 @@ fn backend(mut target: Target) -> Result<Backend> {
     }
     if target.shape == Shape::Cluster {
         return Ok(Backend::Cluster(Nodes {
+            find_command: tanist_node::find_command,
             addresses: target.addresses(Kind::Node).cloned().collect(),
             account: target.node_account,
             current_password: || Group::for_client().ok()?.password,

@@ -3,7 +3,7 @@
 use super::lanes::{Lane, LaneId, Lanes, Purpose, Setup};
 use super::map::Map;
 use super::pipeline::Pipeline;
-use super::planner::{Finish, Order, Planner, Step};
+use super::planner::{FindCommand, Finish, Order, Planner, Step};
 use super::subscriptions::Subscriptions;
 use super::values::{error, is_error};
 use crate::buffer::Buffer;
@@ -59,6 +59,8 @@ enum Reading {
     Ahead,
     /// The client sends nothing more, but may still read its replies.
     Ended,
+    /// It has stopped waiting for its replies. Its lanes remain until these have arrived, so that they are counted.
+    Left,
 }
 
 impl std::fmt::Debug for Client {
@@ -71,12 +73,12 @@ impl std::fmt::Debug for Client {
 impl Client {
     /// Creates the state of a new client, which has reached the proxy at this address. The secret must be unpredictable.
     #[must_use]
-    pub fn new(secret: Token, address: Address, now: Mono) -> Client {
+    pub fn new(secret: Token, address: Address, find_command: FindCommand, now: Mono) -> Client {
         Client {
             input: Buffer::default(),
             batch: Batch::new(),
             reading: Reading::Starved,
-            planner: Planner::new(address),
+            planner: Planner::new(address, find_command),
             next: None,
             order: Order::Pipelined,
             setup: Setup::default(),
@@ -98,10 +100,32 @@ impl Client {
     /// Handles the end of the client's input.
     ///
     /// # Errors
-    /// If it has left after a wait, as a library does at its timeout. It may repeat its commands, so no further one must run.
+    /// If the connection ends.
     pub fn client_ended(&mut self, now: Mono) -> Result<(), End> {
         self.reading = Reading::Ended;
-        if self.is_busy() && now.since(self.active_at) >= PATIENCE { Err(End::Finished) } else { Ok(()) }
+        if self.is_busy() && now.since(self.active_at) >= PATIENCE { self.leave(now) } else { Ok(()) }
+    }
+
+    /// Handles a client that has left after a wait, as a library does at its timeout. It may repeat its commands, so no further
+    /// one must run.
+    fn leave(&mut self, now: Mono) -> Result<(), End> {
+        self.reading = Reading::Left;
+        self.subscriptions.clear();
+        self.commands.lanes.close(|lane| !lane.awaits_part() || lane.session.client_ended(now).is_err());
+        self.await_abandoned_replies()
+    }
+
+    fn await_abandoned_replies(&mut self) -> Result<(), End> {
+        for lane in &mut self.commands.lanes.all {
+            while lane.session.next_unit().is_some() {}
+        }
+        if self.commands.lanes.all.is_empty() { Err(End::Finished) } else { Ok(()) }
+    }
+
+    /// Returns the number of commands that have run although the client had stopped waiting for them, in the lanes that have ended.
+    #[must_use]
+    pub fn abandoned_replies(&self) -> usize {
+        self.commands.lanes.abandoned
     }
 
     /// Turns what the lanes have received into output, and sends them the next commands.
@@ -109,6 +133,9 @@ impl Client {
     /// # Errors
     /// If the connection ends. The client still gets [`Client::for_client`].
     pub fn advance(&mut self, map: &Map, now: Mono) -> Result<(), End> {
+        if self.reading == Reading::Left {
+            return self.await_abandoned_replies();
+        }
         if ![0, map.choices].contains(&std::mem::replace(&mut self.cluster, map.choices)) {
             return Err(End::Broken(Rejection::LostWrites));
         }
@@ -254,7 +281,11 @@ impl Client {
         let gives_up = self.is_blocked()
             || self.commands.is_interrupted()
             || self.patience().is_some_and(|at| at <= now);
-        if self.reading == Reading::Ended && (is_done || gives_up) { Err(End::Finished) } else { Ok(()) }
+        match self.reading {
+            Reading::Ended if is_done => Err(End::Finished),
+            Reading::Ended if gives_up => self.leave(now),
+            _ => Ok(()),
+        }
     }
 
     /// Returns whether a node has reported its `timeout`, and the client has used no other shard in that time either.
@@ -289,6 +320,9 @@ impl Client {
     /// Returns when [`Client::advance`] is due.
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {
+        if self.reading == Reading::Left {
+            return None;
+        }
         [self.commands.deadline(), self.subscriptions.pipeline().deadline(), self.patience()]
             .into_iter()
             .flatten()
@@ -313,6 +347,10 @@ impl Client {
     /// # Errors
     /// If the connection of the client ends.
     pub fn disconnected(&mut self, id: LaneId, why: Interruption, map: &Map, now: Mono) -> Result<(), End> {
+        if self.reading == Reading::Left {
+            self.commands.lanes.close(|lane| lane.id == id && lane.session.disconnected(why, now).is_err());
+            return self.await_abandoned_replies();
+        }
         self.collect(now);
         self.finish_requests(now);
         let why = (why, self.lanes().count() == 1);
@@ -366,7 +404,7 @@ impl Client {
             Reading::Ahead => {
                 self.input.len() < MAX_WAITING || self.planner.is_logged_in == Some(true) && reads_ahead()
             }
-            Reading::Ended => false,
+            Reading::Ended | Reading::Left => false,
         }
     }
 
@@ -380,7 +418,10 @@ impl Client {
             && self.commands.is_ahead(lane);
         let is_following = id.purpose() == Purpose::Messages && !lane.awaited.is_empty();
         let is_leaving = || !map.has_slots(lane.shard) || self.subscriptions.is_leaving(id) || is_following;
-        lane.session.deadline().is_some() || self.output.len() < MAX_WAITING && !is_ahead || is_leaving()
+        self.reading == Reading::Left
+            || lane.session.deadline().is_some()
+            || self.output.len() < MAX_WAITING && !is_ahead
+            || is_leaving()
     }
 
     /// Continues to end the connection, because the proxy is about to exit. Only the node can end a blocked command, whose reply
@@ -389,7 +430,9 @@ impl Client {
     /// # Errors
     /// If nothing is running any more.
     pub fn drain(&mut self, now: Mono) -> Result<(), End> {
-        if !self.is_busy() && self.input.len() == 0 && self.planner.queued().is_none() {
+        if self.reading == Reading::Left
+            || !self.is_busy() && self.input.len() == 0 && self.planner.queued().is_none()
+        {
             return Err(End::Finished);
         }
         let blocked = self.commands.lanes.all.iter_mut().filter(|lane| lane.session.is_blocked());

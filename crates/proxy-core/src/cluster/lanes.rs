@@ -84,6 +84,11 @@ impl Lane {
     /// The keys of [`Awaited::Label`] among the settings.
     const LABELS: [&[u8]; 3] = [b"client|setname", b"lib-name", b"lib-ver"];
 
+    /// Returns whether a command of the client has no reply yet.
+    pub(super) fn awaits_part(&self) -> bool {
+        self.awaited.iter().any(|awaited| matches!(awaited, Awaited::Part(..)))
+    }
+
     pub(super) fn lacks(&self, setup: &Setup) -> bool {
         self.revision != setup.revision
     }
@@ -187,16 +192,18 @@ pub(super) struct Lanes {
     secret: Token,
     /// The shards that the client has needed for itself. The others have only got commands that any shard can answer.
     used: BTreeSet<ShardId>,
-    /// Those of the others that have refused a connection for the present command.
+    /// The other shards that have refused a connection for the present command.
     pub(super) refusing: BTreeSet<ShardId>,
-    /// The last confirmations of those that have ended.
+    /// The last confirmations of the lanes that have ended.
     pub(super) ended: Vec<(ShardId, Confirm)>,
+    /// Number of replies that arrived on them after the client had left.
+    pub(super) abandoned: usize,
 }
 
 impl Lanes {
     pub(super) fn new(purpose: Purpose, secret: Token) -> Lanes {
         let (all, used, refusing, ended) = Default::default();
-        Lanes { all, next: LaneId(purpose, 0), secret, used, refusing, ended }
+        Lanes { all, next: LaneId(purpose, 0), secret, used, refusing, ended, abandoned: 0 }
     }
 
     pub(super) fn get(&mut self, id: LaneId) -> Option<&mut Lane> {
@@ -256,8 +263,10 @@ impl Lanes {
         map.owners().filter(|shard| map.is_serving(*shard) && !self.refusing.contains(shard))
     }
 
-    pub(super) fn close(&mut self, is_meant: impl Fn(&Lane) -> bool) {
-        let closed = self.all.extract_if(.., |lane| is_meant(lane));
-        self.ended.extend(closed.filter_map(|lane| Some((lane.shard, lane.session.last_confirmation()?))));
+    pub(super) fn close(&mut self, is_meant: impl FnMut(&mut Lane) -> bool) {
+        for lane in self.all.extract_if(.., is_meant) {
+            self.abandoned += lane.session.abandoned_replies();
+            self.ended.extend(lane.session.last_confirmation().map(|last| (lane.shard, last)));
+        }
     }
 }

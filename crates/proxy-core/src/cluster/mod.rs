@@ -27,4 +27,5 @@ mod values;
 pub use client::Client;
 pub use lanes::{Lane, LaneId};
 pub use map::Map;
+pub use planner::FindCommand;
 pub use survey::{Membership, Survey};

@@ -17,6 +17,9 @@ use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_resp::{Args, Proto, Reply};
 use tanist_types::HashSlot;
 
+/// Returns the description of the command in a request, or the error with which a node would refuse it.
+pub type FindCommand = fn(Args<'_, '_>) -> Result<&'static Command, Error>;
+
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 const OK: &[u8] = b"+OK\r\n";
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
@@ -103,6 +106,7 @@ struct Watch {
 pub(super) struct Planner {
     /// The address of the proxy for this client.
     address: Address,
+    find_command: FindCommand,
     pub(super) proto: Proto,
     /// `None` until a node has answered.
     pub(super) is_logged_in: Option<bool>,
@@ -112,9 +116,10 @@ pub(super) struct Planner {
 }
 
 impl Planner {
-    pub(super) fn new(address: Address) -> Planner {
+    pub(super) fn new(address: Address, find_command: FindCommand) -> Planner {
         Planner {
             address,
+            find_command,
             proto: Proto::Resp2,
             is_logged_in: None,
             transaction: None,
@@ -125,7 +130,7 @@ impl Planner {
 
     /// Returns to the state of a new connection.
     pub(super) fn reset(&mut self) {
-        *self = Planner::new(self.address.clone());
+        *self = Planner::new(self.address.clone(), self.find_command);
     }
 
     /// Returns the number of bytes of an open transaction.
@@ -135,7 +140,7 @@ impl Planner {
 
     /// Returns the step for a command, or `None` if that needs [`Step::probe`] first.
     pub(super) fn plan(&mut self, args: Args<'_, '_>, is_subscribed: bool) -> Option<Step> {
-        let command = match tanist_node::find_command(args) {
+        let command = match (self.find_command)(args) {
             Ok(command) => command,
             // A web page must not be able to send commands.
             Err(_) if tanist_resp::begins_http_line(args.at(0)) => {

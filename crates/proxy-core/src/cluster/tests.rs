@@ -1,7 +1,7 @@
 //! Tests what depends on time, or on a rare order of events. The stage `cluster-proxies` of the simulator has real nodes.
 
 use super::*;
-use crate::{End, Suspects};
+use crate::{End, Interruption, Suspects};
 use tanist_protocol::Address;
 use tanist_protocol::map::{Claim, Report};
 use tanist_protocol::session::{Checkpoint, Frame, Progress};
@@ -16,7 +16,7 @@ struct Scene {
 
 impl Scene {
     fn new(input: &str) -> Scene {
-        let client = Client::new(Id::from_bytes([9; 20]), address(0), Mono::ZERO);
+        let client = Client::new(Id::from_bytes([9; 20]), address(0), tanist_node::find_command, Mono::ZERO);
         let mut scene = Scene { client, survey: Survey::new(vec![address(1)]), now: Mono::ZERO };
         scene.claim(1, "0-8191");
         scene.claim(2, "8192-16383");
@@ -125,6 +125,25 @@ fn commands_of_a_client_that_has_left_do_not_wait_for_long() {
     assert_eq!(scene.client.client_ended(scene.now), Ok(()));
     assert_eq!(scene.client.deadline(), Some(Mono::from_millis(500)));
     assert_eq!((scene.advance(499), scene.advance(1)), (Ok(()), Err(End::Finished)));
+}
+
+#[test]
+fn replies_after_the_timeout_of_a_client_are_counted_unless_their_command_has_bounced() {
+    let mut scene = Scene::new("INCR b\r\nINCR a\r\n");
+    scene.attach(1);
+    scene.attach(2);
+    scene.advance(500).unwrap();
+    assert_eq!(scene.client.client_ended(scene.now), Ok(()));
+    scene.receive(1, &[Frame::Data(b":1\r\n"), end(Progress::Answered)]);
+    scene.receive(2, &[Frame::Bounced(b"MOVED"), end(Progress::Answered)]);
+    let ends = [1, 2].map(|shard| {
+        let id = scene.lane(shard).id;
+        scene.client.disconnected(id, Interruption::Lost, scene.survey.map(), scene.now)
+    });
+    assert_eq!(
+        (ends, scene.client.abandoned_replies(), scene.output()),
+        ([Ok(()), Err(End::Finished)], 1, "")
+    );
 }
 
 #[test]

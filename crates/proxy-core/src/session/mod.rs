@@ -68,7 +68,7 @@ enum Input {
     Suspended,
     /// It sends nothing more.
     Ended,
-    /// The same, and it has left after a wait, as a library does at its timeout. No application gets the later replies.
+    /// It sends nothing more, and has left after a wait, as a library does at its timeout. No application gets the later replies.
     Abandoned,
 }
 
@@ -288,6 +288,7 @@ impl Session {
                 Change::Slots(slots) => outcome = Outcome::Answered { slots },
             }
         }
+        let has_run = is_answered && !matches!(outcome, Outcome::Bounced { .. });
         if let Some(routed) = &mut self.routed {
             let (data, is_logged_in) =
                 (self.replies.released().to_vec(), checkpoint.modes & Checkpoint::AUTHENTICATED != 0);
@@ -303,7 +304,7 @@ impl Session {
         if is_answered {
             self.answered_at = now;
             self.stream.set_awaited(false);
-            self.abandoned += usize::from(self.input == Input::Abandoned);
+            self.abandoned += usize::from(has_run && self.input == Input::Abandoned);
         }
         self.last = checkpoint;
         self.seen.iter_mut().for_each(|(_, position)| *position = checkpoint.position.max(*position));
@@ -424,7 +425,7 @@ impl Session {
         self.stream.is_awaited()
     }
 
-    /// Returns the same after the end of the session, if a node may keep anything for it.
+    /// Returns the confirmation for the end of the session, if a node may keep anything for it.
     #[must_use]
     pub fn last_confirmation(&self) -> Option<Confirm> {
         self.client_id.map(|_| Confirm {

@@ -3,59 +3,49 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use tanist_link::Transport;
-use tanist_protocol::Address;
 use tanist_protocol::session::Token;
 use tanist_proxy_core::cluster::{Client, LaneId, Map};
 use tanist_proxy_core::{End, Interruption};
 use tanist_types::{Mono, ShardId};
 use tokio::io::AsyncWriteExt;
-use tokio::time::{Sleep, sleep, timeout};
 
 use super::Cluster;
 use super::shards::Control;
+use crate::close;
 use crate::counts::Share;
 use crate::dialer::Dialer;
-use crate::relaying::{DIAL_TIMEOUT, INPUT, MAX_BUFFERED, write};
+use crate::relaying::{Alarm, INPUT, MAX_BUFFERED, write};
+use crate::upstream::{Upstream, meet_deadlines, next_deadline};
 use crate::workers::Worker;
-use crate::{close, lock};
 
 struct Relay<'a> {
     client: Client,
     socket: &'a mut Transport,
-    upstreams: BTreeMap<LaneId, Upstream<'a>>,
+    links: BTreeMap<LaneId, Link<'a>>,
     map: Arc<Map>,
     cluster: &'a Cluster,
     dialer: &'a Dialer,
     worker: &'a Rc<Worker>,
     held: Share<'a>,
     buffered: Share<'a>,
-    /// Runs until something may be due. It is not moved for each command.
-    timer: Option<(Mono, Pin<Box<Sleep>>)>,
+    alarm: Alarm,
     /// The proxy is about to exit.
     is_draining: bool,
 }
 
 /// The connection of a lane.
-struct Upstream<'a> {
+struct Link<'a> {
     shard: ShardId,
     control: Rc<Control>,
-    /// The primary of the shard when this attempt began, and whether it was known to work.
-    node: (Option<Address>, bool),
-    connection: Connection<'a>,
-    /// The pause before this attempt.
-    pause: Duration,
-}
-
-enum Connection<'a> {
-    Dialing(Pin<Box<dyn Future<Output = Option<Transport>> + 'a>>),
-    Open(Transport),
+    /// Whether the shard was known to work when the present attempt began.
+    was_serving: bool,
+    upstream: Upstream<'a>,
 }
 
 /// Serves a client, which has reached the proxy at this host, until its connection ends.
@@ -73,28 +63,33 @@ pub(crate) async fn serve(
     }
     let _counted = counts.sessions.enter();
     let mut relay = Relay {
-        client: Client::new(Token::from_bytes(secret), address, worker.shared.clock.mono()),
+        client: Client::new(
+            Token::from_bytes(secret),
+            address,
+            cluster.find_command(),
+            worker.shared.clock.mono(),
+        ),
         socket: &mut socket,
-        upstreams: BTreeMap::new(),
+        links: BTreeMap::new(),
         map: Arc::default(),
         cluster,
         dialer,
         worker,
         held: counts.held.enter(),
-        buffered: counts.buffered.enter(),
-        timer: None,
+        buffered: counts.buffered.share(),
+        alarm: Alarm::default(),
         is_draining: false,
     };
     let end = relay.run().await;
     relay.client.close();
     relay.follow_lanes();
-    worker.shared.report_end(end, 0);
+    worker.shared.report_end(end, relay.client.abandoned_replies());
     relay.socket.write_all(relay.client.for_client()).await?;
     drop(relay);
     close(&mut socket).await
 }
 
-impl<'a> Relay<'a> {
+impl Relay<'_> {
     async fn run(&mut self) -> End {
         let (mut map, worker) = (self.cluster.map.subscribe(), self.worker);
         let mut drain = pin!(worker.shared.drain());
@@ -115,15 +110,13 @@ impl<'a> Relay<'a> {
 
     /// Leaves the primaries that were replaced, and ends the pause for one that works again.
     fn follow_map(&mut self) -> Result<(), End> {
-        let is_outdated = |upstream: &Upstream<'_>| {
-            let (primary, is_serving) = primary_of(upstream.shard, &self.map);
+        let is_outdated = |link: &Link<'_>| {
             let has_returned =
-                is_serving && !upstream.node.1 && matches!(upstream.connection, Connection::Dialing(_));
-            has_returned || primary.is_some() && primary != upstream.node.0
+                self.map.is_serving(link.shard) && !link.was_serving && link.upstream.is_dialing();
+            has_returned || link.upstream.is_replaced_by(self.map.primary(link.shard))
         };
-        let outdated = Vec::from_iter(
-            self.upstreams.iter().filter(|(_, upstream)| is_outdated(upstream)).map(|(id, _)| *id),
-        );
+        let outdated =
+            Vec::from_iter(self.links.iter().filter(|(_, link)| is_outdated(link)).map(|(id, _)| *id));
         outdated.into_iter().try_for_each(|id| self.interrupt(id, Interruption::Lost))
     }
 
@@ -132,38 +125,28 @@ impl<'a> Relay<'a> {
         for (shard, last) in self.client.take_last_confirmations() {
             Control::of(shard, self.cluster, self.worker).confirmations.confirm(last, false);
         }
-        self.upstreams.retain(|id, _| self.client.lane(*id).is_some());
+        self.links.retain(|id, _| self.client.lane(*id).is_some());
         for lane in self.client.lanes() {
-            if !self.upstreams.contains_key(&lane.id) {
-                self.upstreams.insert(lane.id, self.dial(lane.shard, Duration::ZERO));
-            }
+            self.links.entry(lane.id).or_insert_with(|| Link {
+                shard: lane.shard,
+                control: Control::of(lane.shard, self.cluster, self.worker),
+                was_serving: self.map.is_serving(lane.shard),
+                upstream: Upstream::new(self.map.primary(lane.shard).cloned(), self.dialer, self.worker),
+            });
         }
-    }
-
-    fn dial(&self, shard: ShardId, pause: Duration) -> Upstream<'a> {
-        let (node, dialer, worker) = (primary_of(shard, &self.map), self.dialer, self.worker);
-        let address = node.0.clone();
-        let connect = async move {
-            if !pause.is_zero() {
-                sleep(pause).await;
-            }
-            let address = address?;
-            let dialed = timeout(DIAL_TIMEOUT, dialer.open_shared(&address, &worker.pool)).await;
-            dialed.ok()?.inspect_err(|error| worker.shared.note_failure(&address, error)).ok()
-        };
-        let control = Control::of(shard, self.cluster, worker);
-        Upstream { shard, control, node, connection: Connection::Dialing(Box::pin(connect)), pause }
     }
 
     /// Closes the connection of a lane, and begins the next attempt.
     fn interrupt(&mut self, id: LaneId, why: Interruption) -> Result<(), End> {
-        let Some(Upstream { shard, node, pause, .. }) = self.upstreams.remove(&id) else { return Ok(()) };
+        let Some(mut link) = self.links.remove(&id) else { return Ok(()) };
         let was_served = self.client.lane(id).is_some_and(|lane| lane.session.deadline().is_none());
         self.client.disconnected(id, why, &self.map, self.now())?;
         if self.client.lane(id).is_some() {
-            let is_new = was_served || node != primary_of(shard, &self.map);
-            let pause = if is_new { Duration::ZERO } else { self.worker.shared.next_pause(pause, why) };
-            self.upstreams.insert(id, self.dial(shard, pause));
+            let is_serving = self.map.is_serving(link.shard);
+            let has_changed = std::mem::replace(&mut link.was_serving, is_serving) != is_serving;
+            link.upstream.retry(self.map.primary(link.shard).cloned(), why, was_served || has_changed);
+            link.control = Control::of(link.shard, self.cluster, self.worker);
+            self.links.insert(id, link);
         }
         Ok(())
     }
@@ -174,7 +157,7 @@ impl<'a> Relay<'a> {
             loop {
                 let now = self.now();
                 let mut has_moved = self.read_client(input, now, cx)?;
-                has_moved |= self.each_lane(|relay, id| relay.read_node(id, input, now, cx))?;
+                has_moved |= self.each_lane(|relay, id| relay.read_node(id, input, cx))?;
                 self.client.advance(&self.map, now)?;
                 self.follow_lanes();
                 has_moved |= self.each_lane(|relay, id| relay.write_node(id, now, cx))?;
@@ -182,7 +165,7 @@ impl<'a> Relay<'a> {
                 let output = self.client.for_client();
                 let written = write(self.socket, output, cx).unwrap_or(output.len());
                 self.client.wrote_to_client(written);
-                if !has_moved && written == 0 && !self.is_due(now, cx) {
+                if !has_moved && written == 0 && !self.is_due(cx) {
                     self.held.set(self.client.is_held().into());
                     self.buffered.set(self.client.buffered());
                     return Ok(());
@@ -196,9 +179,9 @@ impl<'a> Relay<'a> {
         &mut self,
         mut serve: impl FnMut(&mut Self, LaneId) -> Result<bool, Interruption>,
     ) -> Result<bool, End> {
-        let (mut next, mut has_moved) = (self.upstreams.keys().next().copied(), false);
+        let (mut next, mut has_moved) = (self.links.keys().next().copied(), false);
         while let Some(id) = next {
-            next = self.upstreams.range(id..).nth(1).map(|(id, _)| *id);
+            next = self.links.range(id..).nth(1).map(|(id, _)| *id);
             has_moved |= serve(self, id).or_else(|why| self.interrupt(id, why).map(|()| true))?;
         }
         Ok(has_moved)
@@ -223,80 +206,26 @@ impl<'a> Relay<'a> {
         &mut self,
         id: LaneId,
         input: &mut [u8],
-        now: Mono,
         cx: &mut Context<'_>,
     ) -> Result<bool, Interruption> {
         let wants_replies = self.client.wants_replies(id, &self.map);
-        let (Some(upstream), Some(lane)) = (self.upstreams.get_mut(&id), self.client.lane(id)) else {
-            return Ok(false);
-        };
-        let (session, shared) = (&mut lane.session, &self.worker.shared);
-        let Connection::Open(node) = &mut upstream.connection else { return Ok(false) };
-        match if wants_replies { node.poll_read(cx, input) } else { Poll::Pending } {
-            Poll::Pending => Ok(false),
-            Poll::Ready(Ok(0)) => Err(Interruption::Lost),
-            Poll::Ready(Err(error)) => {
-                upstream.node.0.iter().for_each(|node| shared.note_failure(node, &error));
-                Err(Interruption::Lost)
-            }
-            Poll::Ready(Ok(count)) => {
-                let is_resuming = session.is_resuming();
-                session.node_sent(&input[..count], &lock(&upstream.control.suspects), now)?;
-                if is_resuming && !session.is_resuming() {
-                    shared.counts.resumed.increment();
-                }
-                Ok(true)
-            }
-        }
+        let Some((link, lane)) = self.links.get_mut(&id).zip(self.client.lane(id)) else { return Ok(false) };
+        link.upstream.read(&mut lane.session, wants_replies, &link.control.suspects, input, cx)
     }
 
-    /// Continues to connect a lane, or writes its commands and its confirmation.
     fn write_node(&mut self, id: LaneId, now: Mono, cx: &mut Context<'_>) -> Result<bool, Interruption> {
-        let (Some(upstream), Some(lane)) = (self.upstreams.get_mut(&id), self.client.lane(id)) else {
-            return Ok(false);
-        };
-        let (session, confirmations) = (&mut lane.session, &upstream.control.confirmations);
-        if session.deadline().is_some_and(|deadline| deadline <= now) {
-            return Err(Interruption::Lost);
-        }
-        if session.confirmation_due().is_some_and(|due| due <= now) {
-            confirmations.confirm_due(session, now)?;
-        }
-        match &mut upstream.connection {
-            Connection::Dialing(dial) => {
-                let Poll::Ready(node) = dial.as_mut().poll(cx) else { return Ok(false) };
-                upstream.connection = Connection::Open(node.ok_or(Interruption::Lost)?);
-                session.connected(now);
-                Ok(true)
-            }
-            Connection::Open(node) => {
-                // A failure shows when reading, after the reason that the node may have sent.
-                let written = write(node, session.for_node(), cx).unwrap_or(0);
-                session.wrote_to_node(written);
-                if session.has_sent_all() {
-                    let _ = node.poll_shutdown(cx);
-                }
-                Ok(written > 0)
-            }
-        }
+        let Some((link, lane)) = self.links.get_mut(&id).zip(self.client.lane(id)) else { return Ok(false) };
+        meet_deadlines(&mut lane.session, &link.control.confirmations, now)?;
+        link.upstream.write(&mut lane.session, cx)
     }
 
-    /// Returns whether a deadline has passed, and sets the timer otherwise.
-    fn is_due(&mut self, now: Mono, cx: &mut Context<'_>) -> bool {
-        let of_lanes =
-            self.client.lanes().flat_map(|lane| [lane.session.deadline(), lane.session.confirmation_due()]);
-        let Some(due) = of_lanes.chain([self.client.deadline()]).flatten().min() else { return false };
-        self.timer.take_if(|(at, _)| *at > due);
-        let (_, timer) = self.timer.get_or_insert_with(|| (due, Box::pin(sleep(due.since(now)))));
-        let has_expired = timer.as_mut().poll(cx).is_ready();
-        self.timer.take_if(|_| has_expired).is_some()
+    /// Returns whether a deadline has passed, and sets the alarm otherwise.
+    fn is_due(&mut self, cx: &mut Context<'_>) -> bool {
+        let of_lanes = self.client.lanes().filter_map(|lane| next_deadline(&lane.session));
+        self.alarm.has_come(of_lanes.chain(self.client.deadline()).min(), self.worker.shared.clock, cx)
     }
 
     fn now(&self) -> Mono {
         self.worker.shared.clock.mono()
     }
-}
-
-fn primary_of(shard: ShardId, map: &Map) -> (Option<Address>, bool) {
-    (map.primary(shard).cloned(), map.is_serving(shard))
 }

@@ -29,7 +29,7 @@ pub(super) struct Control {
 }
 
 impl Control {
-    /// Returns that of a shard on this thread.
+    /// Returns the control of a shard on this thread, and opens its connections at the first call.
     pub(super) fn of(shard: ShardId, cluster: &Cluster, worker: &Rc<Worker>) -> Rc<Control> {
         let start = || {
             let control = Rc::new(Control::default());

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use tanist_client::Account;
 use tanist_protocol::Address;
 use tanist_protocol::map::{self, Report};
-use tanist_proxy_core::cluster::{Map, Membership, Survey};
+use tanist_proxy_core::cluster::{FindCommand, Map, Membership, Survey};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_runtime::stream::Stream;
 use tanist_topology::Endpoint;
@@ -38,6 +38,8 @@ pub struct Nodes {
     pub account: Account,
     /// Reads their password again, whose file may have changed since the start.
     pub current_password: fn() -> Option<String>,
+    /// Looks up the commands that they offer.
+    pub find_command: FindCommand,
 }
 
 /// What the clients of a cluster share.
@@ -57,6 +59,10 @@ impl Cluster {
             |text: &String| Endpoint::parse(text, 0).map(|Endpoint { host, port }| Address { host, port });
         let survey = Mutex::new(Survey::new(given.addresses.iter().map(seed).collect::<Result<_>>()?));
         Ok(Cluster { map: watch::Sender::default(), announced, given, survey, has_report: Notify::new() })
+    }
+
+    pub(super) fn find_command(&self) -> FindCommand {
+        self.given.find_command
     }
 
     /// Returns whether each slot has a working primary, and whether any has.

@@ -125,7 +125,9 @@ impl ClusterProxy {
         self.application = Application::in_cluster(&format!("{}-{}", ctx.me, ctx.world.nanos()), &self.tags);
         let address = Address { host: ctx.me.address(), port: NODE_PORT };
         self.clients = (0..CONNECTIONS)
-            .map(|_| Client::new(Token::random(ctx.rng), address.clone(), ctx.now.mono))
+            .map(|_| {
+                Client::new(Token::random(ctx.rng), address.clone(), tanist_node::find_command, ctx.now.mono)
+            })
             .collect();
     }
 
