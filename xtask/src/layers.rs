@@ -14,7 +14,7 @@ const NODE: &str = "command error keys values, host, location, start_settings gu
 
 /// The same for `admin`: the host, the observation, and the commands.
 const ADMIN: &str = "host, signals, duration, output, sentinel_file, environment, local_node, announcement, suggest, \
-    exclusions, observe, cluster, switchover, target, founding, reshard, failover, health, step_down, stopping, leave, join, repair, lib";
+    exclusions, observe, cluster, switchover, target, founding, quorum_commit, reshard, failover, health, step_down, stopping, leave, join, repair, lib";
 
 pub(crate) fn check() -> Result<()> {
     for (name, layers) in [("node", NODE), ("admin", ADMIN)] {

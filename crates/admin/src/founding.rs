@@ -1,4 +1,4 @@
-//! Decides whether a tool may send `CONFIG SET quorum-commit yes` in the place of an operator.
+//! The evidence that a tool needs before it sends `CONFIG SET quorum-commit yes` in the place of an operator.
 //!
 //! On a node that has lost its files, that command founds a second group beside the real one (rules B5 and B7 in
 //! `docs/internals/invariants.md`). So each other node must itself report that it has no other past: either it has never had
@@ -13,9 +13,6 @@ use tanist_topology::{Endpoint, majority};
 use crate::environment::Group;
 use crate::host;
 
-/// The command that starts quorum commit.
-pub const START: [&str; 4] = ["CONFIG", "SET", "quorum-commit", "yes"];
-
 /// Returns whether a running node leaves the choice to the tools, and `yes` is their default for it. See
 /// [`tanist_topology::quorum_commit`].
 pub(crate) fn is_default_for(node: &mut Client) -> Result<bool> {
@@ -26,20 +23,6 @@ pub(crate) fn is_default_for(node: &mut Client) -> Result<bool> {
     let is_open =
         node.describe()?.leaves_unchosen("quorum-commit") && node.setting("quorum-commit")? == "auto";
     Ok(syncs_each_write && (is_open || node.setting("quorum-commit")? == "yes"))
-}
-
-/// Gives a running node what `yes` implies besides the directive, and saves both in its file if it has one.
-pub fn complete_and_save(node: &mut Client) -> Result<()> {
-    let info = node.describe()?;
-    let lacks_syncs =
-        info.has_aof && info.leaves_unchosen("appendfsync") && node.setting("appendfsync")? != "always";
-    if lacks_syncs && node.setting("quorum-commit")? == "yes" {
-        node.request(&["CONFIG", "SET", "appendfsync", "always"])?;
-    }
-    if info.process.config_file.is_some() {
-        node.request(&["CONFIG", "REWRITE"])?;
-    }
-    Ok(())
 }
 
 /// What a node has reported about itself.
@@ -61,12 +44,23 @@ impl Report {
         Ok(Report { address: address.clone(), status, has_data: node.describe()?.has_data() })
     }
 
+    /// Asks all of these nodes, the founder first. Returns its report and those of the others.
+    pub fn of_all(nodes: &[Endpoint], account: &Account) -> Result<(Report, Vec<Report>)> {
+        let first = Report::ask(nodes.first().context("the group has no nodes")?, account)?;
+        let others = first.of_others(nodes, account)?;
+        Ok((first, others))
+    }
+
+    fn ask(address: &Endpoint, account: &Account) -> Result<Report> {
+        let report = account.reach(address).and_then(|mut node| Report::read(address, &mut node));
+        report.with_context(|| format!("no report from {address}"))
+    }
+
     /// Asks all of these nodes but the founder. Fails unless each replies, and is another node than those before it.
     pub fn of_others(&self, nodes: &[Endpoint], account: &Account) -> Result<Vec<Report>> {
         let mut reports: Vec<Report> = Vec::new();
         for address in nodes.iter().filter(|node| !node.is(&self.address)) {
-            let report = account.reach(address).and_then(|mut node| Report::read(address, &mut node));
-            let report = report.with_context(|| format!("no report from {address}"))?;
+            let report = Report::ask(address, account)?;
             // A name can still have an address that another node has taken over.
             if let Some(same) =
                 reports.iter().chain([self]).find(|r| r.status.node_id == report.status.node_id)
@@ -98,7 +92,7 @@ impl Report {
 }
 
 /// Fails unless all other nodes are new and wait for the founder.
-pub fn require_new(founder: &Report, others: &[Report]) -> Result<()> {
+pub(crate) fn require_new(founder: &Report, others: &[Report]) -> Result<()> {
     for other @ Report { address, status, .. } in others {
         if status.readiness.is_loading() {
             bail!("{address} is still loading its files");
@@ -143,7 +137,7 @@ pub fn reveal_earlier_group(
 }
 
 /// Fails unless the founder is a primary, and all other nodes are receiving its log.
-pub fn require_replicas(founder: &Report, others: &[Report]) -> Result<()> {
+pub(crate) fn require_replicas(founder: &Report, others: &[Report]) -> Result<()> {
     if founder.status.role != NodeRole::Primary {
         bail!("{} is not the primary", founder.address);
     }
@@ -187,9 +181,11 @@ pub fn require_tanist_sentinels(group: &Group, account: &Account) -> Result<()> 
 
 #[cfg(test)]
 mod tests {
+    use tanist_config::choice::QuorumCommit;
     use tanist_resp::Value;
 
     use super::*;
+    use crate::quorum_commit::{Step, Wanted, plan};
 
     /// Returns the report of a new replica of 127.0.0.1:1, with these fields changed.
     fn report(changes: &str) -> Report {
@@ -206,9 +202,14 @@ mod tests {
         }
     }
 
+    fn planned(wanted: Wanted, own: &str, others: [Report; 2]) -> Option<Vec<Step>> {
+        plan(wanted, &report(own), &others).ok()
+    }
+
     #[test]
     fn any_trace_of_a_group_on_one_node_prevents_a_new_one() {
-        let is_new = |other| require_new(&report("role idle"), &[report(""), other]).is_ok();
+        let founding = Wanted { value: QuorumCommit::Yes, may_found: true, saves: false };
+        let is_new = |other| planned(founding, "role idle", [report(""), other]).is_some();
         assert!(is_new(report("")));
         assert!(!is_new(Report { has_data: true, ..report("") }));
         let members = format!("members {}", "b".repeat(40));
@@ -222,11 +223,22 @@ mod tests {
     #[test]
     fn group_is_converted_only_if_all_nodes_have_the_log_of_its_primary() {
         let converts = |own: &str, other: &str| {
-            require_replicas(&report(own), &[report("link up"), report(other)]).is_ok()
+            planned(Wanted::saved(QuorumCommit::Yes), own, [report("link up"), report(other)]).is_some()
         };
         assert!(converts("role primary", "link up"));
         assert!(!converts("role primary", "link down"));
         assert!(!converts("role primary", &format!("link up replid {}", "b".repeat(40))));
         assert!(!converts("role idle", "link up"));
+    }
+
+    #[test]
+    fn group_that_has_quorum_commit_still_saves_it_on_every_node() {
+        let own = format!("role primary members {}", "a".repeat(40));
+        let steps =
+            planned(Wanted::saved(QuorumCommit::Yes), &own, [report("link up"), report("link up")]).unwrap();
+        assert!(matches!(
+            steps[..],
+            [Step::Set(..), Step::AwaitMembers(_, 3), Step::Save(..), Step::Save(..), Step::Save(..)]
+        ));
     }
 }

@@ -19,6 +19,7 @@ pub mod leave;
 pub mod local_node;
 pub mod observe;
 pub mod output;
+pub mod quorum_commit;
 pub mod repair;
 pub mod reshard;
 mod sentinel_file;

@@ -4,16 +4,22 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use tanist_advice::rules::repair::{QUORUM_COMMIT, Repair, Route, Step};
 use tanist_advice::units::counted;
 use tanist_client::{Account, Client, connect, sentinels};
-use tanist_protocol::members_among;
+use tanist_config::choice::QuorumCommit;
+use tanist_topology::Endpoint;
 
-use crate::join::{REPLY_TIMEOUT, repeat};
+use crate::join::REPLY_TIMEOUT;
 use crate::output::print_result;
+use crate::quorum_commit::{Executor, Wanted};
 use crate::target::Target;
+
+/// Time for all nodes of a shard to become members of quorum commit.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 
 const QUORUM_COMMIT_PRICE: &str = "With quorum commit, a primary without most nodes serves neither reads nor writes. If most \
     nodes crash together, the group waits for you, unless they have appendonly yes and appendfsync always.";
@@ -76,9 +82,12 @@ fn take(step: &Step, target: &Target, group: &str) -> Result<()> {
             let mut node = open(&target.node_account, address)?;
             set(&mut node, step).and_then(|()| save(&mut node)).context(address.clone())
         }),
-        Route::Log(shards) => {
-            shards.iter().try_for_each(|nodes| through_log(step, nodes, &target.node_account))
-        }
+        Route::QuorumCommit(shards) => shards.iter().try_for_each(|names| {
+            let nodes: Vec<Endpoint> =
+                names.iter().map(|name| Endpoint::parse(name, 0)).collect::<Result<_>>()?;
+            let executor = Executor { account: &target.node_account, limit: QUORUM_TIMEOUT };
+            executor.converge(Wanted::saved(QuorumCommit::Yes), &nodes)
+        }),
         Route::Sentinels(all) => all.iter().try_for_each(|address| {
             let mut sentinel = open_sentinel(target, address)?;
             sentinel
@@ -87,26 +96,6 @@ fn take(step: &Step, target: &Target, group: &str) -> Result<()> {
                 .context(address.clone())
         }),
     }
-}
-
-/// Sends a setting to the first node, which must still be the primary, and saves it on each node that has received it.
-fn through_log(step: &Step, nodes: &[String], account: &Account) -> Result<()> {
-    let mut primary = open(account, &nodes[0])?;
-    ensure!(!primary.describe()?.is_replica, "{} is no longer the primary", nodes[0]);
-    set(&mut primary, step).context(nodes[0].clone())?;
-    let expected = members_among(nodes.len());
-    repeat(|| {
-        let members = if step.name == QUORUM_COMMIT { primary.describe()?.members.len() } else { expected };
-        ensure!(members >= expected, "quorum commit counts only {members} of {expected} nodes");
-        Ok(())
-    })?;
-    nodes.iter().try_for_each(|address| {
-        repeat(|| {
-            let mut node = open(account, address)?;
-            ensure!(node.setting(step.name)? == step.value, "{address} has not received it");
-            save(&mut node).context(address.clone())
-        })
-    })
 }
 
 fn open(account: &Account, address: &str) -> Result<Client> {

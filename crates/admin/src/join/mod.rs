@@ -32,7 +32,6 @@ use self::login::{Login, Logins};
 use self::members::Members;
 use self::node::LocalNode;
 pub(crate) use self::node::REPLY_TIMEOUT;
-pub(crate) use self::quorum::repeat;
 use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;

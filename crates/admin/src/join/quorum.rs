@@ -3,13 +3,10 @@
 //! The hosts join in any order, and no command waits for a host that has not joined. So the nodes of a new group store
 //! `quorum-commit-forming` and refuse writes, and the command that completes the group starts quorum commit for all of them.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
 use anyhow::{Context, Result, bail};
 use tanist_advice::changes::arrival::{Origin, Plan};
 use tanist_client::{Account, Client};
-use tanist_protocol::members_among;
+use tanist_config::choice::QuorumCommit;
 use tanist_topology::{Endpoint, Topology};
 
 use super::login::Login;
@@ -19,10 +16,7 @@ use super::settings::Settings;
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;
-
-const FORMING: &str = "quorum-commit-forming";
-/// Pause between two attempts.
-const RETRY: Duration = Duration::from_millis(50);
+use crate::quorum_commit::{Executor, FORMING, Wanted};
 
 /// Makes the node of this host refuse writes if its group is still forming. Returns whether the group is to use quorum commit:
 /// this command or an earlier one has requested it.
@@ -73,7 +67,7 @@ pub(super) fn is_default(
 
 /// Turns quorum commit off on the listed nodes that have joined, and saves that in their files. The others get it when they join.
 pub(super) fn end(listed: &[Endpoint], login: &Login) -> Result<()> {
-    let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
+    let account = account(login);
     for mut node in listed.iter().filter_map(|address| account.reach(address).ok()) {
         if node.setting("quorum-commit").is_ok_and(|value| !value.is_empty()) {
             node.set_timeout(Some(REPLY_TIMEOUT))?;
@@ -87,90 +81,47 @@ pub(super) fn end(listed: &[Endpoint], login: &Login) -> Result<()> {
 /// Starts quorum commit if all nodes have joined, and saves it in their files. Otherwise prints what is missing. That is an
 /// error if it `is_requested` on a member of a running group: no command on another host will follow.
 pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, is_requested: bool) -> Result<()> {
-    let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
+    let account = account(login);
     let mut nodes = vec![plan.primary.clone()];
     nodes.extend(listed.iter().filter(|node| !host::is_same_member(node, &plan.primary)).cloned());
-    let mut primary = match retry(|| start_at(&nodes, &account))? {
-        Ok(primary) => primary,
-        Err(missing) => {
-            let mut primary = account.reach(&plan.primary).ok();
-            let members = primary.as_mut().and_then(|primary| primary.status().ok()??.members);
-            let is_running =
-                primary.is_some_and(|mut primary| setting(&mut primary, FORMING).is_ok_and(|is| is == "no"));
-            let text = match members {
-                Some(_) => "quorum commit is on",
-                None if is_requested && is_running => {
-                    return Err(missing
-                        .context("quorum commit is not on; repeat this command when all listed hosts run"));
-                }
-                None if !plan.is_primary_up && plan.origin == Origin::Existing => {
-                    "quorum commit is unchanged"
-                }
-                None => "quorum commit starts when this command runs while all listed hosts have joined",
-            };
-            return Ok(print_result(format_args!("{text}; {missing:#}"))?);
-        }
-    };
-    let expected = members_among(nodes.len());
-    let members = retry(|| match primary.describe()?.members.len() {
-        members if members < expected => bail!("quorum commit counts only {members} of {expected} nodes"),
-        members => Ok(members),
-    })?;
-    for address in &nodes {
-        retry(|| save(address, &account).with_context(|| format!("{address} has not saved quorum commit")))?;
+    if let Err(missing) = require_joined(&nodes, &account) {
+        let mut primary = account.reach(&plan.primary).ok();
+        let members = primary.as_mut().and_then(|primary| primary.status().ok()??.members);
+        let is_running =
+            primary.is_some_and(|mut primary| setting(&mut primary, FORMING).is_ok_and(|is| is == "no"));
+        let text = match members {
+            Some(_) => "quorum commit is on",
+            None if is_requested && is_running => {
+                return Err(
+                    missing.context("quorum commit is not on; repeat this command when all listed hosts run")
+                );
+            }
+            None if !plan.is_primary_up && plan.origin == Origin::Existing => "quorum commit is unchanged",
+            None => "quorum commit starts when this command runs while all listed hosts have joined",
+        };
+        return Ok(print_result(format_args!("{text}; {missing:#}"))?);
     }
+    Executor { account: &account, limit: SYNC_TIMEOUT }
+        .converge(Wanted::saved(QuorumCommit::Yes), &nodes)
+        .context("quorum commit is not complete; you can repeat the command")?;
+    let members = account.reach(&plan.primary)?.describe()?.members.len();
     Ok(print_result(format_args!(
         "quorum commit is on, with {members} of {} nodes",
         members.max(nodes.len())
     ))?)
 }
 
-/// Starts quorum commit on the first node, and returns the connection to it. The inner error is a host that has not joined; the
-/// outer one may pass, such as a replica that is still receiving the data.
-fn start_at(nodes: &[Endpoint], account: &Account) -> Result<Result<Client>> {
-    let ask = || -> Result<_> {
-        let no_report = || format!("no report from {}", nodes[0]);
-        let mut client = account.reach(&nodes[0]).with_context(no_report)?;
-        let primary = Report::read(&nodes[0], &mut client).with_context(no_report)?;
-        let others = primary.of_others(nodes, account)?;
-        match others.iter().find(|other| !other.follows(&nodes[0])) {
-            Some(other) => {
-                bail!("{} is not a replica of {}; run this command on its host", other.address, nodes[0])
-            }
-            None => Ok((client, primary, others)),
+/// Fails unless all nodes reply, and follow the first one. Waiting would not help: a host must run the command first.
+fn require_joined(nodes: &[Endpoint], account: &Account) -> Result<()> {
+    let (primary, others) = Report::of_all(nodes, account)?;
+    match others.iter().find(|other| !other.follows(&primary.address)) {
+        Some(other) => {
+            bail!("{} is not a replica of {}; run this command on its host", other.address, primary.address)
         }
-    };
-    let (mut client, primary, others) = match ask() {
-        Ok(all) => all,
-        Err(missing) => return Ok(Err(missing)),
-    };
-    founding::require_replicas(&primary, &others)?;
-    client.set_timeout(Some(REPLY_TIMEOUT))?;
-    client.request(&founding::START)?;
-    Ok(Ok(client))
-}
-
-/// Saves the setting, once the node has received it. It then refuses commands if it ever loses its data files.
-fn save(address: &Endpoint, account: &Account) -> Result<()> {
-    let mut node = account.reach(address)?;
-    node.set_timeout(Some(REPLY_TIMEOUT))?;
-    if setting(&mut node, "quorum-commit")? != "yes" || setting(&mut node, FORMING)? == "yes" {
-        bail!("it has not received the members");
+        None => Ok(()),
     }
-    founding::complete_and_save(&mut node)
 }
 
-fn retry<T>(step: impl FnMut() -> Result<T>) -> Result<T> {
-    repeat(step).context("quorum commit is not complete; you can repeat the command")
-}
-
-/// Repeats a step until it succeeds, for up to [`SYNC_TIMEOUT`].
-pub(crate) fn repeat<T>(mut step: impl FnMut() -> Result<T>) -> Result<T> {
-    let start = Instant::now();
-    loop {
-        match step() {
-            Err(_) if start.elapsed() < SYNC_TIMEOUT => sleep(RETRY),
-            result => return result,
-        }
-    }
+fn account(login: &Login) -> Account {
+    Account { user: login.user.clone(), password: Some(login.password.clone()) }
 }

@@ -12,13 +12,16 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::require_able_successor;
 use tanist_client::{Client, Value, fields, items};
+use tanist_config::choice::QuorumCommit;
 use tanist_observation::MoveJob;
+use tanist_topology::Endpoint;
 use tanist_types::SlotSet;
 
 use super::evictions::Evictions;
 use super::placement::{Shard, Site};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::print_progress;
+use crate::quorum_commit;
 
 pub(super) const POLL: Duration = Duration::from_millis(50);
 /// Time between two lines of progress.
@@ -153,10 +156,17 @@ impl Worker {
 
     /// Sends a command that must reach only the node with this id. Another one may have got its address since the plan.
     pub(super) fn send_to(&self, id: &str, address: &str, words: &[&str]) -> Result<()> {
+        self.connect_to(id, address)?
+            .request(words)
+            .map(drop)
+            .with_context(|| format!("{address}: {} {}", words[0], words[1]))
+    }
+
+    fn connect_to(&self, id: &str, address: &str) -> Result<Client> {
         let mut node = self.connect(address)?;
         let found = node.request_line("CLUSTER MYID").with_context(|| address.to_owned())?;
         ensure!(found == id, "another node has the address {address} now");
-        node.request(words).map(drop).with_context(|| format!("{address}: {} {}", words[0], words[1]))
+        Ok(node)
     }
 
     pub(super) fn run(&mut self, step: &Step) -> Result<()> {
@@ -178,13 +188,14 @@ impl Worker {
             }
             Step::Assign(shards) => self.assign(shards),
             Step::SetQuorumCommit(node, is_on) => {
-                self.send_to(
-                    &node.id,
-                    &node.address,
-                    &["CONFIG", "SET", "quorum-commit", if *is_on { "yes" } else { "no" }],
-                )?;
+                let (address, value) = (
+                    Endpoint::parse(&node.address, 0)?,
+                    if *is_on { QuorumCommit::Yes } else { QuorumCommit::No },
+                );
+                let mut client = self.connect_to(&node.id, &node.address)?;
+                quorum_commit::Step::Set(address.clone(), value).take(&mut client)?;
                 // The file of a container is read-only, and its entry point adds the lines.
-                _ = crate::founding::complete_and_save(&mut self.connect(&node.address)?);
+                _ = quorum_commit::Step::Save(address, value).take(&mut client);
                 Ok(())
             }
             Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),

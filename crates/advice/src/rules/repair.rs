@@ -59,8 +59,8 @@ pub struct Step {
 pub enum Route {
     /// Each of these nodes, the primaries last.
     Nodes(Vec<String>),
-    /// The first node of each shard, which is its primary. The others get it through the log.
-    Log(Vec<Vec<String>>),
+    /// The nodes of each shard, its primary first. The others get the setting through the log.
+    QuorumCommit(Vec<Vec<String>>),
     /// Each of these sentinels.
     Sentinels(Vec<String>),
 }
@@ -86,6 +86,8 @@ pub fn plan(deployment: &Deployment, needs: &Requirements, wants_quorum: bool) -
         }
         repair.add(&start, &changes, &present.deployment)?;
         present = next;
+    } else if wants_quorum {
+        repair.steps.extend(unsaved_quorum_commit(deployment));
     }
     let mut tried = BTreeSet::new();
     while let Some(finding) =
@@ -168,6 +170,22 @@ fn quorum_commit(case: &Case<'_>) -> Result<Option<Finding>, String> {
     Ok(found.all.pop())
 }
 
+/// Returns the step that completes an interrupted start of quorum commit, unless all files are known to have it.
+fn unsaved_quorum_commit(deployment: &Deployment) -> Option<Step> {
+    let has_it = |node: &Node| {
+        node.host()
+            .and_then(|host| host.file.as_ref())
+            .is_some_and(|file| file.config.quorum_commit.is_required())
+    };
+    let change = Change { scope: Scope::Shards, name: QUORUM_COMMIT, value: "yes".to_owned() };
+    let members = Vec::from_iter(
+        deployment.nodes.iter().filter(|node| !has_it(node)).map(|node| node.member.name.clone()),
+    );
+    let route = change.route(deployment, &members).ok().filter(|_| !members.is_empty())?;
+    let reason = "it is on, but not known to be in the file of each node".to_owned();
+    Some(Step { name: change.name, value: change.value, route, reason })
+}
+
 /// See [`tanist_topology::quorum_commit::SYNC_ALWAYS`].
 fn lacks_syncs(node: &Node) -> bool {
     node.config.appendonly
@@ -216,7 +234,7 @@ impl Change {
         let names = |nodes: &[&Node]| nodes.iter().map(|node| node.member.name.clone()).collect();
         if self.name == QUORUM_COMMIT {
             nodes.sort_by_key(|node| (node.shard, !node.is_primary));
-            return Ok(Route::Log(nodes.chunk_by(|a, b| a.shard == b.shard).map(names).collect()));
+            return Ok(Route::QuorumCommit(nodes.chunk_by(|a, b| a.shard == b.shard).map(names).collect()));
         }
         nodes.sort_by_key(|node| node.is_primary);
         Ok(Route::Nodes(names(&nodes)))
@@ -246,7 +264,7 @@ impl Route {
     fn rank(&self) -> u8 {
         match self {
             Route::Nodes(_) => 0,
-            Route::Log(_) => 1,
+            Route::QuorumCommit(_) => 1,
             Route::Sentinels(_) => 2,
         }
     }
@@ -262,7 +280,7 @@ impl Route {
     pub fn nodes(&self) -> Vec<&String> {
         match self {
             Route::Nodes(nodes) => nodes.iter().collect(),
-            Route::Log(shards) => shards.iter().flatten().collect(),
+            Route::QuorumCommit(shards) => shards.iter().flatten().collect(),
             Route::Sentinels(_) => Vec::new(),
         }
     }

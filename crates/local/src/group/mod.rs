@@ -221,8 +221,8 @@ impl LocalGroup {
             quorum::begin(&self.layout, limit, &mut check_stopped)?;
         }
         self.wait_nodes(Wait::new(limit), &mut check_stopped)?;
-        if let Some(primary) = self.layout.nodes().next().filter(|_| self.is_new) {
-            quorum::wait_members(&self.layout, primary, limit, &mut check_stopped)?;
+        if self.is_new {
+            quorum::wait_members(&self.layout, limit, &mut check_stopped)?;
         }
         self.start_all(Kind::Sentinel)
     }

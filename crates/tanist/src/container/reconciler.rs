@@ -9,7 +9,9 @@ use tanist_admin::environment::{Group, Users};
 use tanist_admin::founding::{self, Report};
 use tanist_admin::leave::scaling;
 use tanist_admin::local_node;
+use tanist_admin::quorum_commit::{Step, Wanted, plan};
 use tanist_client::Account;
+use tanist_config::choice::QuorumCommit;
 use tanist_protocol::{LinkState, NodeRole};
 use tanist_topology::{Endpoint, Kind};
 
@@ -103,7 +105,7 @@ impl Reconciler {
         let is_auto = own.status.members.is_some() && node.setting("quorum-commit")? == "auto";
         let is_primary = own.status.role == NodeRole::Primary;
         if quorum == Quorum::EndAuto && is_auto && is_primary {
-            return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "no"]).map(drop)?);
+            return Step::Set(self.this.clone(), QuorumCommit::No).take(&mut node);
         }
         // A choice also changes an `auto` that has begun.
         let is_settled = !is_auto || self.group.topology.quorum_commit.is_none();
@@ -111,38 +113,36 @@ impl Reconciler {
             self.quorum = None;
             return Ok(());
         }
-        let others = || own.of_others(&self.group.all_nodes()?, &self.node_account);
-        let event = match own.status.role {
+        let (group, accounts) = (&self.group, [&self.node_account, &self.sentinel_account]);
+        let wanted =
+            Wanted { value: QuorumCommit::Yes, may_found: quorum == Quorum::FoundOrConvert, saves: false };
+        let planned = || plan(wanted, &own, &own.of_others(&group.all_nodes()?, &self.node_account)?);
+        let (steps, event) = match own.status.role {
             NodeRole::Primary if quorum == Quorum::Join => {
                 self.quorum = None;
                 return Ok(());
             }
             NodeRole::Primary => {
-                founding::require_replicas(&own, &others()?)?;
-                founding::require_tanist_sentinels(&self.group, &self.sentinel_account)?;
-                "All nodes have the data of this primary: starting quorum commit"
+                let steps = planned()?;
+                founding::require_tanist_sentinels(group, &self.sentinel_account)?;
+                (steps, "All nodes have the data of this primary: starting quorum commit")
             }
-            NodeRole::Idle if quorum == Quorum::FoundOrConvert => {
-                if let Err(obstacle) = others().and_then(|others| founding::require_new(&own, &others)) {
-                    founding::reveal_earlier_group(
-                        &self.this,
-                        &self.group,
-                        [&self.node_account, &self.sentinel_account],
-                    )?;
-                    return Err(obstacle);
-                }
-                founding::require_new_sentinels(&self.group, &self.sentinel_account)?;
-                "All nodes are new: founding a group with quorum commit"
+            NodeRole::Idle if wanted.may_found => {
+                let steps = planned().or_else(|obstacle| {
+                    founding::reveal_earlier_group(&self.this, group, accounts).and(Err(obstacle))
+                })?;
+                founding::require_new_sentinels(group, &self.sentinel_account)?;
+                (steps, "All nodes are new: founding a group with quorum commit")
             }
             // A new node begins with the setting. In a group that is not converted yet, it would have no vote with it.
             NodeRole::Replica
                 if own.status.link == LinkState::Up && node.setting("quorum-commit")? == "yes" =>
             {
-                return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "auto"]).map(drop)?);
+                return Step::Set(self.this.clone(), QuorumCommit::Auto).take(&mut node);
             }
             _ => return Ok(()),
         };
-        node.request(&founding::START).context("the node must accept 'CONFIG SET quorum-commit yes'")?;
+        steps.iter().try_for_each(|step| step.take(&mut node))?;
         tracing::info!("{event}");
         Ok(())
     }

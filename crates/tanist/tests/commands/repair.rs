@@ -46,6 +46,18 @@ fn one_command_gives_a_migrated_group_the_settings_of_a_new_one_for_good() {
 }
 
 #[test]
+fn repeated_fix_saves_the_quorum_commit_that_an_interrupted_one_has_started() {
+    let dir = GroupDir::started("interrupted", &MIGRATED);
+    assert_eq!(call(dir.port, "CONFIG SET appendfsync always quorum-commit yes"), "OK");
+    succeeds(dir.run(&["status", "--wait=30s"]), "");
+    let output = text(&dir.run(&["doctor", "--fix", "--yes", "--quorum-commit"]));
+    for node in 1..=3 {
+        let file = std::fs::read_to_string(dir.path.join(format!("node-{node}/tanist.conf"))).unwrap();
+        assert!(file.contains("quorum-commit yes"), "{output}");
+    }
+}
+
+#[test]
 fn cluster_is_repaired_too_but_gets_quorum_commit_only_on_request() {
     let dir = GroupDir::cluster("shards", &MIGRATED);
     let settings = |name| Vec::from_iter((dir.port..dir.port + 4).map(|port| setting(port, name)));
