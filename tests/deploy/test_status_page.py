@@ -17,8 +17,8 @@ from tests.lab.resp import call
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.site(has_metrics=True)]
 HEALTHY = "Healthy: the next failure of a member would be survived"
-NOT_HEALTHY = "Not healthy: the next failure may not be survived"
-NO_PRIMARY = "Not healthy: no single primary was found"
+NOT_HEALTHY = "Not healthy: writes work, but the next failure may not be survived"
+WRITES_FAIL = "Not healthy: writes fail"
 
 
 class Scene:
@@ -93,7 +93,7 @@ def test_local_group_loses_its_majority(site, scene):
     assert scene.texts("#doctor td details[open]"), "an update has closed the details"
     scene.look("healthy")
     call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "1")
-    scene.shows("Not healthy: writes fail")
+    scene.shows(WRITES_FAIL)
     assert any(f":{nodes[0]['port']}primaryit does not accept writes" in text for text in scene.texts(".cards .down"))
     call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "0")
     scene.shows(HEALTHY)
@@ -105,7 +105,7 @@ def test_local_group_loses_its_majority(site, scene):
     scene.look("crash")
     scene.picture_for_the_manual()
     os.kill(next(node["pid"] for node in nodes[1:] if b"role:master" in call(node["port"], "INFO")), signal.SIGKILL)
-    scene.shows("no node could be promoted", "Guarantee: Unknown", NO_PRIMARY)
+    scene.shows("no node could be promoted", "Guarantee: Unknown", WRITES_FAIL)
     scene.look("outage")
     server.kill()
     scene.shows("No reply since")
@@ -163,8 +163,43 @@ def test_remote_group_hangs_and_sets_writes_aside(site, scene):
     wait("the view of another sentinel", lambda: f"127.0.0.1:{sentinels[0].port}no reply" in scene.texts(".card.down"), TIMEOUT)
     for sentinel in sentinels[1:]:
         sentinel.kill()
-    scene.shows("Their state below is outdated", NO_PRIMARY, "The primary handed over")
+    wait("a page without sentinels", lambda: "Sentinels" not in scene.texts("h2"), TIMEOUT)
+    scene.shows(NOT_HEALTHY, "The primary handed over")
     scene.look("no-sentinel")
+    for node in nodes:
+        node.kill()
+    scene.shows("Their state below is outdated", "Not healthy: no member replies")
+
+
+def test_page_of_a_node_shows_why_it_refuses_commands(site, scene):
+    node = site.node()
+    scene.open(node.metrics_port)
+    for name, bad, error in ("maxmemory", "1", "OOM"), ("min-replicas-to-write", "1", "NOREPLICAS"):
+        node.call("CONFIG", "SET", name, bad)
+        scene.shows(f"Clients get this error: {error}", "it refuses commands")
+        node.call("CONFIG", "SET", name, "0")
+        scene.shows("Primary: this node")
+    for setting, error in ("quorum-commit yes", "MASTERDOWN"), ("cluster-enabled yes", "CLUSTERDOWN"):
+        scene.open(site.node(setting).metrics_port)
+        scene.shows(f"Clients get this error: {error}")
+    scene.look("refusing-node")
+
+
+def test_lost_shard_comes_first_and_alone_is_red(scene):
+    nodes = scene.up("--shards", "3")
+    last = call(nodes[0]["port"], "CLUSTER", "NODES").decode()
+    owner = next(line.split()[0] for line in last.splitlines() if line.endswith("-16383"))
+    ports = [int(re.search(r":(\d+)@", line)[1]) for line in last.splitlines() if owner in line]
+    scene.serve()
+    scene.shows(HEALTHY)
+    for node in nodes:
+        if node["port"] in ports:
+            os.kill(node["pid"], signal.SIGKILL)
+    scene.shows(WRITES_FAIL, "It refuses writes until the lost shard is back")
+    assert scene.texts(".group h1")[0].endswith("16383"), scene.texts(".group h1")
+    assert len(scene.texts(".group header .bad")) == 1, scene.texts(".group header .bad")
+    assert len(scene.texts(".cards .down")) == len(ports), scene.texts(".cards .down")
+    scene.look("lost-shard")
 
 
 def test_cluster_loses_the_given_node(site, scene):

@@ -75,6 +75,13 @@ impl<'a> Case<'a> {
         self.deployment.nodes.iter().filter(|node| node.member.is_up() && !node.is_config_hidden)
     }
 
+    /// Returns whether a node's `min-replicas-to-write` exceeds the replicas of its shard, although all of them are in sync. So
+    /// the cause is the setting, and not a cut.
+    pub(crate) fn demands_too_many_replicas(&self, node: &Node) -> bool {
+        let shard = || self.deployment.nodes.iter().filter(|other| other.shard == node.shard);
+        (2..=node.min_replicas()).contains(&shard().count()) && shard().all(Node::is_in_sync)
+    }
+
     /// Returns the same of the Tanist nodes without slots, which can be witnesses.
     pub(crate) fn spare(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
         let is_known =

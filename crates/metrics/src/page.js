@@ -7,6 +7,12 @@ const GUARANTEES = {
   "quorum-commit": "Quorum commit. A write is acknowledged when a majority has it, so a failover loses none.",
   "single-copy": "Quorum commit with a single copy. New writes are only on the primary.",
 };
+const WRITES = {
+  "work": "writes work, but the next failure may not be survived",
+  "fail-in-part": "writes fail for some slots",
+  "fail": "writes fail",
+  "unknown": "no member replies",
+};
 const REASONS = {
   "crash": "The primary was down",
   "planned": "The primary handed over",
@@ -74,6 +80,7 @@ function patch(old, fresh) {
   olds.slice(freshes.length).forEach(child => child.remove());
 }
 
+const isLost = group => Boolean(group.slots) && group.guarantee === null;
 const prose = text => text.split("`").map((part, i) => i % 2 ? h("code", part) : part);
 const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 const clock = at => new Date(at).toLocaleTimeString();
@@ -85,13 +92,12 @@ function bytes(count) {
   return `${value.toFixed(unit && value < 10 ? 1 : 0)} ${["bytes", "KB", "MB", "GB", "TB"][unit]}`;
 }
 
-function verdict({ health: { missing, warnings, has_outage }, doctor }, groups) {
+function verdict({ health: { missing, warnings, writes }, doctor }, groups) {
   const kinds = [...new Set(groups.map(group => group.guarantee))];
   const having = kind => groups.filter(group => group.guarantee === kind).map(group => group.name).join("; ");
   const count = severity => doctor.report.findings.filter(finding => finding.severity === severity && finding.cause === null).length;
-  const trouble = kinds.includes(null) ? "no single primary was found" : has_outage ? "writes fail" : "the next failure may not be survived";
   return h("section", { id: "verdict" }, h(missing.length ? "div.card.down" : "div.card.up",
-    missing.length ? h("h1.bad", `Not healthy: ${trouble}`)
+    missing.length ? h("h1.bad", `Not healthy: ${WRITES[writes]}`)
       : h("h1.good", "Healthy: the next failure of a member would be survived"),
     missing.map(text => h("p.bad", prose(text))),
     kinds.map(kind => h("p", h("b", kinds.length > 1 ? `Guarantee of ${having(kind)}: ` : "Guarantee: "),
@@ -180,6 +186,7 @@ function groupSection(group, status) {
       group.slots && h("div.slots", { role: "img", title: `${slots} of 16384 slots` }, group.slots.map(([first, last]) => bar("owned", first, last - first + 1, 16384))),
       group.moves?.map(move => h("p", `Moving to ${move.to}: ${move.moved} of ${move.slots} slots`, h("progress", { max: move.slots, value: move.moved }))),
       group.trouble ? h("p.bad", prose(group.trouble)) : h("p.good", `Primary: ${group.primary}`),
+      !group.trouble && status.health?.writes === "fail" && status.groups.some(isLost) && h("p.warning", "It refuses writes until the lost shard is back."),
       group.quorum && [h("p.faint", `Quorum commit: ${group.quorum.summary}`), group.quorum.trouble && h("p.bad", group.quorum.trouble)]),
     members("Nodes", group.nodes, node => [node.role, node.role === "replica" && node.lag !== null && h("span.faint", node.lag ? `, ${bytes(node.lag)} behind` : ", in sync")]),
     members("Sentinels", group.sentinels, sentinel => h("span.faint", sentinel.view)),
@@ -225,8 +232,8 @@ function doctorSection(doctor) {
 
 function content(status) {
   const groups = status.last_groups ?? status.groups;
-  // In a cluster, the shards with a fault come first.
-  const sections = [...groups].sort((a, b) => !a.trouble - !b.trouble).map(group => groupSection(group, status));
+  // In a cluster, the shards without a primary come first, and then those with another fault.
+  const sections = groups.toSorted((a, b) => isLost(b) - isLost(a) || !a.trouble - !b.trouble).map(group => groupSection(group, status));
   if (!status.health) return [sections, h("h2", "More"), h("p.faint", prose("`tanist serve` asks all members, and adds the guarantee, charts and the doctor's findings."))];
   return [verdict(status, status.groups.filter(group => group.slots || status.groups.length === 1)),
     h(status.last_groups ? "div.stale" : "div", sections, setAside(groups.flatMap(group => group.nodes))), doctorSection(status.doctor)];

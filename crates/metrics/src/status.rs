@@ -17,9 +17,10 @@ pub fn json(status: &Status) -> String {
     serde_json::to_value(status).unwrap_or_default().to_string()
 }
 
-/// Returns the status that a data node can report: its own, and that of its replicas or its primary.
+/// Returns the status that a data node can report: its own, and that of its replicas or its primary. `refusal` is the error
+/// with which it refuses the commands of its role.
 #[must_use]
-pub fn node(info: &str) -> Status {
+pub fn node(info: &str, refusal: Option<&str>) -> Status {
     let lines = || info::fields(info);
     let fields: HashMap<&str, &str> = lines().collect();
     let field = |name: &str| fields.get(name).copied().unwrap_or_default();
@@ -30,6 +31,7 @@ pub fn node(info: &str) -> Status {
         is_up: true,
         note: DiskCondition::parse(field("tanist_disk_state"))
             .and_then(DiskCondition::fault)
+            .or(refusal.map(|_| "it refuses commands"))
             .unwrap_or_default()
             .to_owned(),
         ..NodeStatus::default()
@@ -64,8 +66,8 @@ pub fn node(info: &str) -> Status {
     group.quorum = QuorumStatus::read(|name| fields.get(name).copied());
     let past = FailoverInfo::read(|name| fields.get(name).copied());
     group.failovers = past.own_group.iter().flat_map(|name| past.of(name)).cloned().collect();
-    if field("loading") == "1" {
-        group.trouble = "The data is being loaded.".to_owned();
+    if let Some(error) = refusal {
+        group.trouble = format!("Clients get this error: {error}");
     }
     Status { source: format!("the node on port {}", field("tcp_port")), groups: vec![group] }
 }
@@ -79,6 +81,7 @@ mod tests {
         let primary = node(
             "tcp_port:1\r\nrole:master\r\nmaster_repl_offset:10\r\nslave0:ip=a,port=2,state=online,offset=7,lag=0\r\n\
              slave1:ip=b,port=3,state=send_bulk,offset=0,lag=0\r\nslave_read_only:1\r\n",
+            None,
         );
         let nodes = &primary.groups[0].nodes;
         let lags: Vec<_> = nodes.iter().map(|node| (&*node.address, node.lag, &*node.note)).collect();
@@ -86,10 +89,14 @@ mod tests {
             lags,
             [("this node, port 1", None, ""), ("a:2", Some(3), ""), ("b:3", Some(10), "send_bulk")]
         );
-        let full = node("role:master\r\ntanist_disk_state:append-only-failed\r\n");
+        let full = node("role:master\r\ntanist_disk_state:append-only-failed\r\n", None);
         assert_eq!(full.groups[0].nodes[0].note, "its disk is full or has failed");
-        let replica =
-            node("tcp_port:2\r\nrole:slave\r\nmaster_host:a\r\nmaster_port:1\r\nmaster_link_status:down\r\n");
+        let refusing = &node("role:master\r\n", Some("OOM no memory")).groups[0];
+        assert!(refusing.trouble.ends_with("OOM no memory") && !refusing.nodes[0].note.is_empty());
+        let replica = node(
+            "tcp_port:2\r\nrole:slave\r\nmaster_host:a\r\nmaster_port:1\r\nmaster_link_status:down\r\n",
+            None,
+        );
         assert_eq!(replica.groups[0].primary.as_deref(), Some("a:1"));
         assert!(!replica.groups[0].trouble.is_empty() && !replica.groups[0].nodes[0].is_up);
         assert!(

@@ -19,6 +19,8 @@ pub enum Cause {
     Refused,
     /// It has not replied in time.
     Silent,
+    /// It runs a script, and refuses other commands.
+    Busy,
     /// It rejects the login, or the user lacks a permission.
     Denied,
     /// It is a sentinel that does not monitor the group.
@@ -44,6 +46,7 @@ impl From<&io::Error> for Absence {
             }
             ErrorKind::ConnectionRefused => Cause::Refused,
             ErrorKind::PermissionDenied => Cause::Denied,
+            _ if error.to_string().starts_with("BUSY ") => Cause::Busy,
             _ => Cause::Other,
         };
         // A server that lacks `AUTH` repeats its arguments, and so the password.

@@ -19,8 +19,8 @@ pub(crate) fn start(shared: &Arc<SharedNode>, config: &ServerConfig) -> Result<h
         "/" => Some(Page::html(status::PAGE.to_owned())),
         "/metrics" => Some(metrics(&shared)),
         "/status.json" => {
-            let info = shared.with_node(|node, now, _| node.info(now));
-            Some(Page::json(status::json(&status::node(&info))))
+            let (info, refusal) = shared.with_node(|node, now, _| (node.info(now), node.refusal_of_role()));
+            Some(Page::json(status::json(&status::node(&info, refusal.as_deref()))))
         }
         _ => None,
     })

@@ -238,7 +238,8 @@ impl<'a> Scene<'_, 'a> {
         if deployment.is_cluster || self.nodes.len() < 2 || !self.primary.member.is_tanist() {
             return None;
         }
-        if self.has_tanist_majority() {
+        // A member of quorum commit never resumes by itself.
+        if self.has_tanist_majority() || self.has_quorum_commit() && self.members() > 1 {
             return self.by_sentinels().err().map(|_| "it restarts, and waits for the sentinels to elect it");
         }
         let is_one_silent = self.nodes.iter().any(|node| !node.member.is_up())

@@ -129,7 +129,16 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
         {
             links.follows_from.push(Lack::Member(node.address.clone()));
         }
-        format!("{}: {}", node.address, if node.is_up { &node.note } else { "no reply" })
+        let is_busy =
+            deployment.node(&node.address).is_some_and(|node| node.member.has_failed_by(Cause::Busy));
+        let fault = if node.is_up {
+            &node.note
+        } else if is_busy {
+            "it replies BUSY"
+        } else {
+            "no reply"
+        };
+        format!("{}: {fault}", node.address)
     } else if let Some((address, sentinel)) = dissenter {
         if named(sentinel).is_none() {
             remedy = format!(
@@ -158,6 +167,9 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus, links: &mut 
     } else if deployment.sentinels.iter().any(|sentinel| sentinel.member.has_failed_by(Cause::Denied)) {
         "Set TANIST_SENTINEL_PASSWORD to the password of the sentinels; for a named user, add --sentinel-user"
             .to_owned()
+    } else if let Some(remedy) = deployment.remedy_for_busy(first) {
+        links.explains.push(Lack::Member((*first).to_owned()));
+        remedy
     } else if status.nodes.first().is_some_and(|primary| !primary.is_up) {
         links.explains.extend(deployment.absent().map(Lack::from));
         // No member can be removed while the primary is down.
@@ -165,8 +177,6 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus, links: &mut 
             "Start {}. If a majority of the sentinels runs, `--wait` waits for their failover",
             absent.join(", ")
         )
-    } else if deployment.is_busy(first) {
-        "It runs, but is too busy to reply. `--wait` waits until that is resolved".to_owned()
     } else if deployment.members().any(|member| member.name == *first && deployment.runs_unreached(member)) {
         "It runs, but cannot be reached at the address that it announces".to_owned()
     } else {

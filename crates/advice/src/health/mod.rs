@@ -13,6 +13,7 @@ use serde::Serialize;
 use tanist_observation::Cause;
 
 use crate::case::Case;
+use crate::deployment::{Node, NodeState};
 use crate::rules::{Effect, Finding, Lack, Links, Rule, causes};
 use crate::{Capacity, Deployment, Requirements, Survey};
 pub use agreement::group_status;
@@ -33,6 +34,36 @@ pub struct Disagreement {
     links: Links,
 }
 
+/// Whether the group, or the shards of the cluster, accept writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Writes {
+    /// No member has named a node.
+    #[default]
+    Unknown,
+    /// Each shard has a primary that accepts them.
+    Work,
+    /// Some shards have none.
+    FailInPart,
+    /// No node accepts them.
+    Fail,
+}
+
+impl Writes {
+    fn of(case: &Case<'_>) -> Writes {
+        let accepts = |NodeState { info, refusal, .. }: &NodeState| {
+            info.is_primary() && !info.is_loading && !info.lacks_majority && refusal.is_none()
+        };
+        let works = |shard: &&Vec<&Node>| shard.iter().filter_map(|node| node.state.as_ref()).any(accepts);
+        match (case.shards.iter().filter(works).count(), case.shards.len()) {
+            (_, 0) => Writes::Unknown,
+            (0, _) => Writes::Fail,
+            (working, all) if working < all => Writes::FailInPart,
+            _ => Writes::Work,
+        }
+    }
+}
+
 /// The result of the judgement.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Health {
@@ -41,7 +72,10 @@ pub struct Health {
     /// What may be intended, but could surprise after a failover.
     pub warnings: Vec<String>,
     /// Whether a primary refuses or holds writes now.
+    #[serde(skip)]
     pub has_outage: bool,
+    /// Whether clients can write now.
+    pub writes: Writes,
     /// For each member that runs but cannot do its work, the evidence.
     #[serde(skip)]
     pub faults: BTreeMap<String, Vec<String>>,
@@ -54,7 +88,7 @@ impl Disagreement {
         Disagreement { text, remedy: None, links: Links::default() }
     }
 
-    /// Returns that of a running group or cluster.
+    /// Returns the disagreement in a running group or cluster.
     #[must_use]
     pub fn of(deployment: &Deployment) -> Option<Disagreement> {
         match &deployment.survey {
@@ -96,7 +130,7 @@ impl Health {
         let is_stuck = findings.first().is_some_and(|(effect, _)| *effect == Effect::Deadlock);
         let is_steady = disagreement.is_none() && !is_stuck;
         let has_outage = findings.iter().any(|(effect, _)| *effect == Effect::Outage);
-        let mut health = Health { has_outage, ..Health::default() };
+        let mut health = Health { has_outage, writes: Writes::of(&case), ..Health::default() };
         let mut lines = Vec::from_iter(disagreement.map(|first| match is_stuck {
             true => {
                 let links = Links { follows_from: vec![Lack::Presence], explains: Vec::new() };

@@ -452,6 +452,56 @@ fn fault_of_another_member_is_not_hidden_by_a_full_disk() {
 }
 
 #[test]
+fn writes_work_only_while_a_primary_accepts_them() {
+    let writes = |change: fn(&mut Deployment)| {
+        let mut all = group(&[1, 2, 3]);
+        change(&mut all);
+        Health::of(&all, None).writes
+    };
+    assert_eq!([writes(|_| ()), writes(|g| stop(g, 1))], [Writes::Work; 2]);
+    assert_eq!([writes(|g| stop(g, 0)), writes(|g| refuse(g, "OOM"))], [Writes::Fail; 2]);
+    assert_eq!(Health::of(&Deployment::default(), None).writes, Writes::Unknown);
+}
+
+#[test]
+fn node_in_a_script_is_neither_started_nor_removed() {
+    let mut all = group(&[1, 2, 3]);
+    stop(&mut all, 1);
+    all.nodes[1].member.failure =
+        Some(Absence::from(&std::io::Error::other("BUSY Redis is busy running a script")));
+    let lines = Health::of(&all, Disagreement::of(&all)).missing;
+    assert!(matches!(&lines[..], [line] if line.contains("`SHUTDOWN NOSAVE`")), "{lines:#?}");
+    assert!(report(&all).findings.iter().all(|finding| !finding.fix.contains("gone for good")));
+}
+
+#[test]
+fn demand_for_more_replicas_than_exist_has_one_fix() {
+    let mut all = group(&[1, 2, 3]);
+    set(&mut all, 0, "min-replicas-to-write", "3");
+    info(&mut all, 0).good_replicas = Some(2);
+    refuse(&mut all, "NOREPLICAS");
+    let Health { missing, warnings, .. } = Health::of(&all, None);
+    assert!(matches!(&missing[..], [line] if line.contains("min-replicas-to-write 1")), "{missing:#?}");
+    assert_eq!(warnings, [""; 0]);
+}
+
+#[test]
+fn member_of_quorum_commit_does_not_return_without_sentinels() {
+    let mut all = group(&[1, 2, 3]);
+    for index in 0..3 {
+        status(&mut all, index).quorum_commit = true;
+        set(&mut all, index, "quorum-commit", "yes");
+        (all.sentinels[index].state, all.sentinels[index].member.failure) =
+            (None, Some(Absence::new(Cause::Refused, "")));
+    }
+    members(&mut all, "+++");
+    info(&mut all, 0).quorum_size = Some(3);
+    let crash =
+        report(&all).faults.into_iter().find(|one| one.fault == crate::outcome::Fault::Process).unwrap();
+    assert_eq!(crash.downtime, crate::outcome::Downtime::UntilRepair, "{}", crash.downtime_story);
+}
+
+#[test]
 fn group_that_is_too_small_is_one_finding() {
     let mut all = group(&[1]);
     members(&mut all, "+");

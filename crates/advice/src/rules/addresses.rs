@@ -11,12 +11,6 @@ use crate::case::Case;
 use crate::deployment::{Deployment, Listed, Member, Node, SyncProblem, is_loopback};
 
 impl Deployment {
-    /// Whether the replica with this name reports to its primary that it is busy, so that it runs although it does not reply.
-    pub(crate) fn is_busy(&self, name: &str) -> bool {
-        let mut replicas = self.nodes.iter().filter_map(|node| node.info()).flat_map(|info| &info.replicas);
-        replicas.any(|replica| replica.is_busy && replica.address.to_string() == name)
-    }
-
     /// Whether a member does not reply at its address, although the others show that it runs. A replica that has just frozen
     /// looks the same until a sentinel has noticed that.
     pub(crate) fn runs_unreached(&self, member: &Member) -> bool {

@@ -15,6 +15,8 @@ pub(crate) enum Lack {
     Presence,
     /// It has too few hosts.
     Hosts,
+    /// The shard with this number has fewer replicas than its `min-replicas-to-write` demands.
+    Replicas(usize),
 }
 
 /// How a finding is related to others.

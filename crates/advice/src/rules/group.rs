@@ -123,6 +123,9 @@ fn return_of(case: &Case<'_>, node: &Node) -> String {
         };
         replica.is_in_sync() && replica.state.as_ref().is_none_or(is_recent)
     };
+    if let Some(remedy) = case.deployment.remedy_for_busy(&node.member.name) {
+        return remedy + ".";
+    }
     let text = if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
         "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node."
     } else if node.sync_problem == Some(SyncProblem::Altered) {
@@ -188,6 +191,8 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
                 finding.follows_from(lost_members(case, &state.info));
             } else if state.refusal.as_ref().and_then(WriteRefusal::code) == Some("MISCONF") {
                 finding.follows_from([node]);
+            } else if case.demands_too_many_replicas(node) {
+                finding.follows_from([Lack::Replicas(node.shard)]);
             }
         }
     }
@@ -221,6 +226,10 @@ fn refusal(
         _ if info.is_idle() => (
             "it has no role yet",
             "It waits for an election, or for the start of quorum commit. `tanist status` names what is missing if that lasts.",
+        ),
+        _ if case.demands_too_many_replicas(node) => (
+            "NOREPLICAS: it has too few replicas for min-replicas-to-write",
+            "Lower that setting, or add replicas.",
         ),
         _ if info.good_replicas.is_some_and(|good| good < node.min_replicas()) => (
             "NOREPLICAS: it has too few replicas for min-replicas-to-write",
@@ -300,10 +309,10 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         Some((_, Some(address), Some(_))) => {
             format!("{address} runs, but does not count. Repair its disk or its connection to the primary")
         }
-        Some((_, Some(address), None)) if case.deployment.is_busy(&address) => {
-            format!("Wait for {address}, which runs, but is too busy to reply")
-        }
-        Some((_, Some(address), None)) => case.deployment.start_or_remove(&address),
+        Some((_, Some(address), None)) => case
+            .deployment
+            .remedy_for_busy(&address)
+            .unwrap_or_else(|| case.deployment.start_or_remove(&address)),
         Some((id, None, _)) => {
             format!("Start the lost node, or send `TANIST FORGET {}` to the primary", quoted(id))
         }

@@ -216,8 +216,11 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                 true => (primary, replica, "a replica"),
                 false => (replica, primary, "its primary"),
             };
+            // The rule `min-replicas-outage` lowers such a value, so it must not spread.
+            if name == "min-replicas-to-write" && case.demands_too_many_replicas(model) {
+                continue;
+            }
             let (here, there) = (node.setting(name), model.setting(name));
-
             let evidence = format!("{name} is '{here}', but '{there}' on {role}");
             let fix = match name {
                 "databases" | "cluster-databases" => {
@@ -388,8 +391,14 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
         // The loss of all nodes has a rule of its own.
         let left = if left == 0 { replicas } else { left };
         for node in shard.iter().filter(|node| node.min_replicas() >= left.max(1)) {
+            let is_unreachable = case.demands_too_many_replicas(node);
+            let result = if is_unreachable {
+                "which can never be enough"
+            } else {
+                "so too few replicas would be left after the next failure"
+            };
             let evidence = format!(
-                "min-replicas-to-write is {}, with {}, so too few replicas would be left after the next failure",
+                "min-replicas-to-write is {}, with {}, {result}",
                 node.min_replicas(),
                 counted(replicas, "replica")
             );
@@ -417,7 +426,8 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 ),
                 _ => Fix::set("min-replicas-to-write", left - 1),
             };
-            found.at(node, severity, evidence, fix).causes(Effect::Risk);
+            let finding = found.at(node, severity, evidence, fix).causes(Effect::Risk);
+            finding.explains(is_unreachable.then_some(Lack::Replicas(node.shard)));
         }
     }
 }

@@ -307,6 +307,7 @@ impl Survey {
         node.is_failing
             && !self.replies(node)
             && !self.is_replaced(node)
+            && self.failure(&node.id).is_none_or(|why| why.cause != Cause::Busy)
             && primary.is_some_and(|primary| self.is_undisputed(primary))
     }
 

@@ -6,6 +6,7 @@ use tanist_protocol::{DiskCondition, MAX_WITNESSES, members_among};
 
 use super::{Files, Reading, Survey};
 
+const CLUSTER_IS_DOWN: &str = "reports that the cluster is down";
 const UNJOINED: &str = "the node has not joined a cluster, so 16384 slots have no owner. In containers, the log of the first \
     node says what it waits for. Otherwise, `tanist cluster add` adds it to a cluster, and `tanist cluster create` forms one";
 
@@ -37,7 +38,7 @@ impl Survey {
         self.own_note(node).or_else(|| self.quorum_note(self.reading(node)?))
     }
 
-    /// The same, apart from its members of quorum commit.
+    /// Like [`Survey::note`], apart from the members of quorum commit.
     fn own_note(&self, node: &Listed) -> Option<String> {
         let reading = match self.readings.get(&node.id)? {
             Ok(reading) => reading,
@@ -64,7 +65,7 @@ impl Survey {
             {
                 "has another map than the node that was asked"
             }
-            _ if !reading.cluster.info.is_up && self.map.has_owners() => "reports that the cluster is down",
+            _ if !reading.cluster.info.is_up && self.map.has_owners() => CLUSTER_IS_DOWN,
             _ => {
                 let suspect = reading.cluster.map.nodes().iter().find(|other| other.is_failing);
                 // A node that does not reply has a note of its own.
@@ -214,7 +215,7 @@ impl Survey {
         self.first_note(self.dissenters())
     }
 
-    /// The same without the stranded nodes, which may be cut off from the bus too.
+    /// Like [`Survey::dissent`], without the stranded nodes, which may be cut off from the bus too.
     pub fn dissent_of_working_nodes(&self) -> Option<String> {
         self.first_note(self.dissenters().filter(|node| !self.is_stranded(node)))
     }
@@ -237,6 +238,10 @@ impl Survey {
     pub fn shard(&self, primary: &Listed) -> GroupStatus {
         let end = self.reading(primary).map(Reading::offset);
         let nodes = || [primary].into_iter().chain(self.map.replicas(primary));
+        // Every shard reports the loss of another one, and would hide the cause.
+        let has_cause_elsewhere = self.leaderless().any(|other| other.id != primary.id);
+        let is_result =
+            |node: &Listed| has_cause_elsewhere && self.note(node).as_deref() == Some(CLUSTER_IS_DOWN);
         let node = |node: &Listed| NodeStatus {
             address: node.address.clone(),
             role: if node.id == primary.id { "primary" } else { "replica" }.to_owned(),
@@ -245,7 +250,11 @@ impl Survey {
                 .zip(self.reading(node))
                 .filter(|_| node.id != primary.id)
                 .map(|(end, own)| end.saturating_sub(own.offset())),
-            note: self.note(node).or_else(|| self.disk_note(node)).unwrap_or_default(),
+            note: self
+                .note(node)
+                .filter(|_| !is_result(node))
+                .or_else(|| self.disk_note(node))
+                .unwrap_or_default(),
         };
         let export = |job: &MoveJob| {
             let to = self.map.node(job.target.as_ref()?)?.address.clone();
@@ -254,7 +263,7 @@ impl Survey {
         GroupStatus {
             name: primary.shard_name(),
             primary: Some(primary.address.clone()),
-            trouble: self.first_note(nodes()).unwrap_or_default(),
+            trouble: self.first_note(nodes().filter(|node| !is_result(node))).unwrap_or_default(),
             quorum: self.reading(primary).and_then(Reading::quorum).cloned(),
             no_quorum_commit: self.reading(primary).and_then(|reading| reading.info.no_quorum_commit.clone()),
             nodes: nodes().map(node).collect(),

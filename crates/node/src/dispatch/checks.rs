@@ -10,7 +10,7 @@ use crate::node::Node;
 use crate::replication::{Author, takes_job};
 use crate::table::CommandIndex;
 use std::time::Duration;
-use tanist_config::choice::ProtectedAction;
+use tanist_config::choice::{MaxmemoryPolicy, ProtectedAction};
 use tanist_keyspace::KeyHash;
 use tanist_replication::PsyncReply;
 use tanist_resp::{Args, Proto};
@@ -448,6 +448,31 @@ impl Node {
         // Clients of a primary that was replaced because of its disk ask the sentinels again only after `READONLY`.
         let reason = obstacle.filter(|_| !(is_read_only && self.repl.belongs_to_group()));
         reason.or_else(|| is_read_only.then_some(Error::READ_ONLY))
+    }
+
+    /// Returns the error that a write gets on a primary now, or a read on any other node, whatever its key and its user are.
+    #[must_use]
+    pub fn refusal_of_role(&self) -> Option<String> {
+        let cannot_evict =
+            self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || self.memory.eviction.is_stuck;
+        let error = if self.is_loading() {
+            Some(Error::LOADING)
+        } else if let Some(busy) = self.scripting.busy().flatten() {
+            Some(busy)
+        } else if self.cluster.as_ref().is_some_and(|cluster| !cluster.core.is_up()) {
+            Some(super::routing::DOWN)
+        } else if self.repl.is_without_role() {
+            Some(self.repl.no_role_error(&self.log))
+        } else if self.is_replica() {
+            self.is_stale().then(|| self.stale_error())
+        } else if self.repl.commits_by_quorum(&self.log) && !self.commit.quorum.is_reached() {
+            Some(self.no_quorum())
+        } else if cannot_evict && self.memory_users().exceed_limit() {
+            Some(Error::OOM)
+        } else {
+            self.obstacle(false)
+        };
+        error.map(|error| error.text().to_owned())
     }
 
     /// Returns the reply of a replica that serves no data without its primary.

@@ -23,7 +23,7 @@ use tanist_types::{HashSlot, Now};
 
 const CROSS_SLOT: Error = Error::fixed("CROSSSLOT Keys in request don't hash to the same slot");
 const UNASSIGNED: Error = Error::fixed("CLUSTERDOWN Hash slot not served");
-const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
+pub(super) const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
 const VACANT: Error = Error::fixed("CLUSTERDOWN The shard of this slot has no primary");
 const UNDECIDED: Error =
     Error::fixed("CLUSTERDOWN This slot is being handed over, and the other shard does not reply");

@@ -16,7 +16,7 @@ use crate::status::Situation;
 /// A group or a cluster.
 pub(super) struct Source {
     given: Target,
-    /// The same with the members that have replied in the last observation that succeeded.
+    /// The target with the members that have replied in the last observation that succeeded.
     known: Target,
 }
 
@@ -85,10 +85,16 @@ impl Source {
             // The group may have been started again with other members or passwords.
             self.known = crate::directories::target(layout);
         } else {
-            let kind = if all.sentinels.is_empty() { Kind::Node } else { Kind::Sentinel };
-            let is_of_kind = |name: &String| all.sentinels.is_empty() || all.node(name).is_none();
-            self.known.members =
-                readings.keys().filter(|name| is_of_kind(name)).map(|name| (kind, name.clone())).collect();
+            // The nodes come last, because only the sentinels list those that are down.
+            let kind = |name: &String| {
+                if all.sentinels.iter().any(|one| one.member.name == *name) {
+                    Kind::Sentinel
+                } else {
+                    Kind::Node
+                }
+            };
+            self.known.members = readings.keys().map(|name| (kind(name), name.clone())).collect();
+            self.known.members.sort_by_key(|(kind, _)| *kind == Kind::Node);
         }
         Ok(Observation { groups, health: situation.health, readings })
     }
