@@ -34,7 +34,6 @@ errors! {
     STRING_TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
     NO_AUTH = "NOAUTH Authentication required.";
     WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";
-    NO_PROTO = "NOPROTO unsupported protocol version";
     NESTED_MULTI = "ERR MULTI calls can not be nested";
     WATCH_IN_MULTI = "ERR WATCH inside MULTI is not allowed";
     EXEC_WITHOUT_MULTI = "ERR EXEC without MULTI";

@@ -41,19 +41,7 @@ pub enum SessionKind {
     Replica,
 }
 
-/// `CLIENT REPLY`
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum ReplyMode {
-    /// Every command gets its reply.
-    #[default]
-    On,
-    /// No command gets a reply.
-    Off,
-    /// The next command gets no reply (set while `CLIENT REPLY SKIP` itself runs).
-    SkipNext,
-    /// The current command gets no reply.
-    Skip,
-}
+pub(crate) use tanist_connection::client::ReplyMode;
 
 /// `SCRIPT DEBUG`
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -434,17 +422,8 @@ impl Session {
 
 /// Removes the reply, which begins at `start`, if `CLIENT REPLY` suppresses it.
 pub(crate) fn apply_reply_mode(session: &mut Session, out: &mut Vec<u8>, start: usize) {
-    match session.reply_mode {
-        ReplyMode::On => {}
-        ReplyMode::Off => out.truncate(start),
-        ReplyMode::SkipNext => {
-            out.truncate(start);
-            session.reply_mode = ReplyMode::Skip;
-        }
-        ReplyMode::Skip => {
-            out.truncate(start);
-            session.reply_mode = ReplyMode::On;
-        }
+    if !session.reply_mode.end_command() {
+        out.truncate(start);
     }
 }
 

@@ -1,9 +1,11 @@
 //! Connection commands: `AUTH`, `HELLO`, `PING`, `ECHO`, `SELECT`, `QUIT`, `RESET`.
 
-use crate::clients::acl::{Context, DEFAULT};
+use crate::clients::acl::Context;
 use crate::clients::session::ReplyMode;
 use crate::commands::prelude::*;
 use tanist_config::choice::Choice;
+use tanist_connection::login::{Greeting, HELLO_BEFORE_LOGIN, Hello, Login};
+use tanist_connection::subscriber::pong;
 use tanist_resp::Proto;
 use tanist_types::DbIndex;
 
@@ -61,17 +63,8 @@ fn ping(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             "MISCONF The disk of this primary hangs, and no write can be committed without it",
         ));
     }
-    if ctx.session.is_subscribed() && ctx.session.proto == Proto::Resp2 {
-        let mut reply = ctx.reply();
-        reply.array(2);
-        reply.bulk(b"pong");
-        reply.bulk(args.get(1).unwrap_or_default());
-        return Ok(());
-    }
-    match args.get(1) {
-        Some(message) => ctx.reply().bulk(message),
-        None => ctx.reply().simple("PONG"),
-    }
+    let is_resp2_subscriber = ctx.session.is_subscribed() && ctx.session.proto == Proto::Resp2;
+    pong(args.get(1), is_resp2_subscriber, &mut ctx.reply());
     Ok(())
 }
 
@@ -137,24 +130,13 @@ pub(crate) fn stop_messages(ctx: &mut Ctx<'_>) {
 
 /// `AUTH [username] password`
 fn auth(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    match (args.len(), args.get(1), args.get(2)) {
-        (2, Some(password), _) => {
-            if ctx.node.clients.users.default().no_password {
-                return Err(Error::new(
-                    "ERR AUTH <password> called without any password configured for the default user. \
-                     Are you sure your configuration is correct?",
-                ));
-            }
-            log_in(ctx, args, DEFAULT, password)?;
-        }
-        (3, Some(user), Some(password)) => log_in(ctx, args, user, password)?,
-        _ => return Err(Error::SYNTAX),
-    }
+    let login = Login::of_auth(args.skip(1).iter(), &ctx.node.clients.users).map_err(Error::fixed)?;
+    log_in(ctx, args, login)?;
     ctx.reply().ok();
     Ok(())
 }
 
-fn log_in(ctx: &mut Ctx<'_>, args: Args<'_, '_>, name: &[u8], password: &[u8]) -> Outcome {
+fn log_in(ctx: &mut Ctx<'_>, args: Args<'_, '_>, Login { user: name, password }: Login<'_>) -> Outcome {
     match ctx.node.clients.users.get(name).filter(|user| user.check_password(password)).cloned() {
         Some(user) => {
             ctx.session.set_user(user, true);
@@ -171,66 +153,26 @@ fn log_in(ctx: &mut Ctx<'_>, args: Args<'_, '_>, name: &[u8], password: &[u8]) -
 
 /// `HELLO [protover [AUTH username password] [SETNAME clientname]]`
 fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let mut proto = ctx.session.proto;
-    if let Some(version) = args.get(1) {
-        proto = match parse_int(version) {
-            Ok(2) => Proto::Resp2,
-            Ok(3) => Proto::Resp3,
-            Ok(_) => return Err(Error::NO_PROTO),
-            Err(_) => return Err(Error::new("ERR Protocol version is not an integer or out of range")),
-        };
-    }
-    // The last option of each kind counts, and none has an effect before all are parsed.
-    let (mut login, mut name) = (None, None);
-    let mut i = 2;
-    while i < args.len() {
-        let rest = args.len() - i - 1;
-        if args.at(i).eq_ignore_ascii_case(b"auth") && rest >= 2 {
-            login = Some((args.at(i + 1), args.at(i + 2)));
-            i += 3;
-        } else if args.at(i).eq_ignore_ascii_case(b"setname") && rest >= 1 {
-            check_name(args.at(i + 1))?;
-            name = Some(args.at(i + 1));
-            i += 2;
-        } else {
-            return Err(Error::new(format!(
-                "ERR Syntax error in HELLO option '{}'",
-                String::from_utf8_lossy(args.at(i))
-            )));
-        }
-    }
-    if let Some((user, password)) = login {
-        log_in(ctx, args, user, password)?;
+    let hello = Hello::parse(args.skip(1).iter()).map_err(Error::new)?;
+    if let Some(login) = hello.login {
+        log_in(ctx, args, login)?;
     }
     if !ctx.session.authenticated && !ctx.node.clients.users.default().is_open() {
-        return Err(Error::new(
-            "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
-             <user> <pass> option can be used to authenticate the client and select the RESP protocol version at \
-             the same time",
-        ));
+        return Err(Error::fixed(HELLO_BEFORE_LOGIN));
     }
-    if let Some(name) = name {
+    if let Some(name) = hello.name {
         ctx.session.name = name.into();
     }
+    let proto = hello.proto.unwrap_or(ctx.session.proto);
     ctx.session.proto = proto;
     let is_primary = ctx.node.repl.appears_as_primary(&ctx.node.log, &ctx.node.config);
     let role = if is_primary { "master" } else { "replica" };
-    let id = ctx.session.client_id.0 as i64;
+    let id = ctx.session.client_id.0;
     let zone = ctx.node.config.availability_zone.clone();
     let (mode, version) = (ctx.node.mode(), ctx.node.config.reported_redis_version.word());
     let modules = Vec::from_iter(ctx.node.config.modules());
     let mut reply = ctx.reply();
-    reply.map(7 + usize::from(!zone.is_empty()));
-    reply.bulk(b"server");
-    reply.bulk(b"redis");
-    reply.bulk(b"version");
-    reply.bulk(version.as_bytes());
-    reply.bulk(b"proto");
-    reply.int(if proto == Proto::Resp3 { 3 } else { 2 });
-    reply.bulk(b"id");
-    reply.int(id);
-    reply.bulk(b"mode");
-    reply.bulk(mode.as_bytes());
+    Greeting { version, proto, id, mode }.write(2 + usize::from(!zone.is_empty()), &mut reply);
     reply.bulk(b"role");
     reply.bulk(role.as_bytes());
     reply.bulk(b"modules");
@@ -240,12 +182,4 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         reply.bulk(zone.as_bytes());
     }
     Ok(())
-}
-
-/// Checks a client name: printable ASCII without spaces.
-pub(crate) fn check_name(name: &[u8]) -> Outcome {
-    if name.iter().all(|b| (b'!'..=b'~').contains(b)) {
-        return Ok(());
-    }
-    Err(Error::new("ERR Client names cannot contain spaces, newlines or special characters."))
 }

@@ -169,14 +169,7 @@ fn confirm(ctx: &mut Ctx<'_>, subscription: Subscription, kind: &str, name: Opti
         Subscription::Channel | Subscription::Pattern => ctx.session.subscriptions(),
     };
     let start = ctx.out.len();
-    let mut reply = ctx.reply();
-    reply.push(3);
-    reply.bulk(kind.as_bytes());
-    match name {
-        Some(name) => reply.bulk(name),
-        None => reply.null(),
-    }
-    reply.int(count as i64);
+    tanist_connection::subscriber::confirm(kind, name, count, &mut ctx.reply());
     // Confirmations are pushes, so `CLIENT REPLY OFF` does not suppress them.
     if ctx.session.reply_mode != ReplyMode::On && !ctx.in_transaction {
         ctx.session.pushes.extend(ctx.out.drain(start..));

@@ -205,10 +205,7 @@ impl Node {
             return Verdict::Refuse(error);
         }
         if session.proto == Proto::Resp2 && session.is_subscribed() && !allowed_while_subscribed(command) {
-            return Verdict::Refuse(Error::new(format!(
-                "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
-                command.full_name
-            )));
+            return Verdict::Refuse(Error::new(tanist_connection::subscriber::refusal(command.full_name)));
         }
         if !has_conditions {
             return Verdict::Pass;

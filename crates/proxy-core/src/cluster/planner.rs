@@ -215,9 +215,7 @@ impl Planner {
                 Step::reply(pong)
             }
             name if name.ends_with("subscribe") => self.route(command, class, args),
-            name => Step::error(&format!(
-                "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-            )),
+            name => Step::error(&tanist_connection::subscriber::refusal(name)),
         }
     }
 

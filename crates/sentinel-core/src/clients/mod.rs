@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 use tanist_acl::User;
+use tanist_connection::client::ReplyMode;
 use tanist_resp::{Proto, Reply};
 use tanist_types::Mono;
 
@@ -46,8 +47,7 @@ pub(crate) struct Session {
     pub(crate) bytes_out: u64,
     pub(crate) no_evict: bool,
     pub(crate) no_touch: bool,
-    /// State of `CLIENT REPLY`.
-    pub(crate) quiet: ReplyMode,
+    pub(crate) reply_mode: ReplyMode,
     /// What the current command waits for, and the command.
     pub(crate) waiting: Option<(Blocker, Vec<Vec<u8>>)>,
     /// Whether it is being closed; further commands are ignored.
@@ -67,17 +67,6 @@ pub(crate) enum Blocker {
     AclFile,
     /// The first reply after the start from the primary of this group, or from those of all groups.
     FirstLook(Option<String>),
-}
-
-/// State of `CLIENT REPLY`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum ReplyMode {
-    No,
-    /// The next command gets no reply.
-    SkipNext,
-    /// The current command gets no reply.
-    Skip,
-    Off,
 }
 
 impl Session {
@@ -173,7 +162,7 @@ impl Sentinel {
             bytes_out: 0,
             no_evict: false,
             no_touch: false,
-            quiet: ReplyMode::No,
+            reply_mode: ReplyMode::On,
             waiting: None,
             closing: false,
             queue: VecDeque::new(),

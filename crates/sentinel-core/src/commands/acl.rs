@@ -1,10 +1,11 @@
 //! `ACL`: users, their permissions, and the log of denied commands.
 
-use super::{Call, Done, Outcome, rows};
+use super::{Call, Done, Outcome, Spec, rows};
 use crate::clients::Blocker;
 use crate::clients::acl::{check, object};
 use crate::{Level, Output, Sentinel, SessionId};
-use tanist_acl::{DEFAULT, Users, random_password};
+use tanist_acl::Users;
+use tanist_connection::users;
 use tanist_resp::Reply;
 use tanist_text::acl::CATEGORIES;
 
@@ -15,9 +16,6 @@ const NO_FILE: &str = "ERR This instance is not configured to use an ACL file. Y
 const SAVE_FAILED: &str =
     "ERR There was an error trying to save the ACLs. Please check the server logs for more information";
 
-/// Default number of entries in the reply to `ACL LOG`.
-const LOG_ENTRIES: i64 = 10;
-
 impl Sentinel {
     pub(crate) fn cmd_acl_whoami(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         if let Some(s) = self.sessions.all.get(&call.session) {
@@ -27,27 +25,22 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_acl_users(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        r.array(self.acl.users.iter().len());
-        self.acl.users.iter().for_each(|user| r.bulk(&user.name));
+        users::names(&self.acl.users, r);
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_acl_list(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        r.array(self.acl.users.iter().len());
-        self.acl.users.iter().for_each(|user| r.bulk(&user.line()));
+        users::list(&self.acl.users, r);
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_acl_getuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        match self.acl.users.get(&call.args[2]) {
-            Some(user) => user.write_to(r),
-            None => r.null(),
-        }
+        users::describe(&self.acl.users, &call.args[2], r);
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_acl_setuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let rules: Vec<&[u8]> = call.args[3..].iter().map(Vec::as_slice).collect();
+        let rules = Vec::from_iter(call.words(3));
         let user = self.acl.users.edited(&call.args[2], &rules, self.acl_surroundings())?;
         self.acl.users.put(user);
         r.ok();
@@ -55,38 +48,27 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_acl_deluser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let names = &call.args[2..];
-        if names.iter().any(|name| name == DEFAULT) {
-            return Err("ERR The 'default' user cannot be removed".into());
-        }
-        let removed = names.iter().filter(|name| self.acl.users.remove(name)).count();
+        users::require_deletable(call.words(2))?;
+        let removed = call.words(2).filter(|name| self.acl.users.remove(name)).count();
         r.int(removed as i64);
         Ok(if removed > 0 { self.users_changed(call.session) } else { Done::Now })
     }
 
     pub(crate) fn cmd_acl_cat(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        match call.args.len() {
-            2 => {
-                r.array(CATEGORIES.len());
-                CATEGORIES.iter().for_each(|c| r.bulk_str(c));
-            }
-            3 if CATEGORIES.contains(&call.word(2).as_str()) => {
-                let category = format!("@{}", call.word(2));
-                let names: Vec<String> = rows()
-                    .filter(|(spec, _)| spec.categories.contains(&category.as_str()))
-                    .map(|(spec, parent)| super::full_name(spec, parent))
-                    .collect();
-                r.array(names.len());
-                names.iter().for_each(|n| r.bulk_str(n));
-            }
-            3 => r.error(&format!("ERR Unknown category '{}'", call.text(2))),
-            _ => r.error(&too_many(call)),
-        }
+        let commands = |category: &str| {
+            let is_in_it =
+                |spec: &Spec| spec.categories.iter().any(|own| own.strip_prefix('@') == Some(category));
+            let names = rows()
+                .filter(|(spec, _)| is_in_it(spec))
+                .map(|(spec, parent)| super::full_name(spec, parent));
+            CATEGORIES.contains(&category).then(|| names.collect())
+        };
+        users::categories(call.words(1), CATEGORIES.into_iter().map(String::from), commands, r)?;
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_acl_genpass(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        r.bulk_str(&random_password(optional_number(call, 256)?, &mut self.rng)?);
+        users::generate_password(call.words(1), &mut self.rng, r)?;
         Ok(Done::Now)
     }
 
@@ -107,13 +89,7 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_acl_log(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        if call.args.len() == 3 && call.word(2) == "reset" {
-            self.acl.log.entries.clear();
-            r.ok();
-        } else {
-            let max = optional_number(call, LOG_ENTRIES)?;
-            self.acl.log.write_to(r, usize::try_from(max).unwrap_or(0), self.now.wall());
-        }
+        users::log(call.words(1), &mut self.acl.log, self.now.wall(), r)?;
         Ok(Done::Now)
     }
 
@@ -162,17 +138,4 @@ impl Sentinel {
         });
         self.finish_acl_file(id, reply);
     }
-}
-
-/// Returns the only argument of a subcommand as a number, or `default` without one.
-fn optional_number(call: &Call<'_>, default: i64) -> Result<i64, String> {
-    match call.args.len() {
-        2 => Ok(default),
-        3 => Ok(call.number(2).ok_or(super::NOT_A_NUMBER)?),
-        _ => Err(too_many(call)),
-    }
-}
-
-fn too_many(call: &Call<'_>) -> String {
-    format!("ERR unknown subcommand or wrong number of arguments for '{}'. Try ACL HELP.", call.text(1))
 }

@@ -1,17 +1,12 @@
 //! `CLIENT`: names, lists and closes connections.
 
-use super::{Call, Done, NOT_A_NUMBER, Outcome, SYNTAX};
-use crate::clients::{ReplyMode, Session};
+use super::{Call, Done, NOT_A_NUMBER, Outcome};
+use crate::clients::Session;
 use crate::{Sentinel, SessionId};
-use tanist_acl::Users;
+use tanist_connection::client::{Library, check_name, on_or_off};
+use tanist_connection::{ClientKind, Described, Filters};
 use tanist_resp::{Proto, Reply};
 use tanist_types::Mono;
-
-/// Checks that a value is allowed in a line of `CLIENT LIST`. `what` names it in the error.
-pub(super) fn check_plain(value: &str, what: &str) -> Result<(), String> {
-    let is_plain = value.bytes().all(|b| b.is_ascii_graphic());
-    is_plain.then_some(()).ok_or(format!("ERR {what} cannot contain spaces, newlines or special characters."))
-}
 
 impl Sentinel {
     /// Changes the session of a command, and replies `OK`.
@@ -28,7 +23,7 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_client_setname(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        check_plain(&call.text(2), "Client names")?;
+        check_name(&call.args[2])?;
         self.change_session(call, r, |s| s.name = call.text(2))
     }
 
@@ -41,16 +36,11 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_client_setinfo(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let (field, value) = (call.word(2), call.text(3));
-        if !matches!(field.as_str(), "lib-name" | "lib-ver") {
-            return Err(format!("ERR Unrecognized option '{}'", call.text(2)));
-        }
-        check_plain(&value, &field)?;
-        self.change_session(
-            call,
-            r,
-            |s| if field == "lib-name" { s.lib_name = value } else { s.lib_ver = value },
-        )
+        let library = Library::parse(&call.args[2], &call.args[3])?;
+        self.change_session(call, r, |s| match library {
+            Library::Name(_) => s.lib_name = call.text(3),
+            Library::Version(_) => s.lib_ver = call.text(3),
+        })
     }
 
     pub(crate) fn cmd_client_id(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
@@ -67,37 +57,20 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_client_list(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let mut filter = Filter::default();
-        match (call.args.len(), call.word(2).as_str()) {
-            (2, _) => {}
-            // Only `CLIENT KILL` has this type.
-            (4, "type") if call.word(3) == "primary" => return Err(unknown_type(&call.text(3))),
-            (4, "type" | "user") => {
-                filter = Filter { skip_me: false, ..Filter::parse(call, &self.acl.users)? }
-            }
-            (n, "id") if n > 3 => {
-                let ids: Option<Vec<i64>> = (3..n).map(|i| call.number(i)).collect();
-                filter.ids = ids
-                    .ok_or("ERR Invalid client ID")?
-                    .into_iter()
-                    .map(session_id)
-                    .collect::<Result<_, _>>()?;
-            }
-            _ => return Err(SYNTAX.into()),
-        }
-        let listed = self.sessions.all.values().filter(|s| filter.fits(s, call.session, self.now.mono));
+        let filters = Filters::parse(call.words(2), false, &self.acl.users, 1)?;
+        let listed = self.matching(&filters, call.session);
         r.verbatim(*b"txt", listed.map(|s| self.client_line(s)).collect::<String>().as_bytes());
         Ok(Done::Now)
     }
 
+    /// Returns the sessions that match the filters of the session `own`.
+    fn matching(&self, filters: &Filters<'_>, own: SessionId) -> impl Iterator<Item = &Session> {
+        self.sessions.all.values().filter(move |s| filters.matches(&described(s, self.now.mono), s.id == own))
+    }
+
     pub(crate) fn client_line(&self, s: &Session) -> String {
         let now = self.now.mono;
-        let flags = match (kind_of(s), s.no_evict, s.no_touch) {
-            ("pubsub", ..) => "P",
-            (_, true, _) => "e",
-            (_, _, true) => "T",
-            _ => "N",
-        };
+        let flags = flags(s);
         format!(
             "id={} addr={} laddr={} fd=-1 name={} age={} idle={} flags={flags} capa= db=0 sub={} psub={} ssub=0 multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r \
@@ -123,13 +96,12 @@ impl Sentinel {
 
     pub(crate) fn cmd_client_kill(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let old_form = call.args.len() == 3;
-        let filter = if old_form {
-            Filter { addr: Some(call.text(2)), skip_me: false, ..Filter::default() }
+        let filters = if old_form {
+            Filters::at_address(&call.args[2])
         } else {
-            Filter::parse(call, &self.acl.users)?
+            Filters::parse(call.words(2), true, &self.acl.users, 1)?
         };
-        let victims = self.sessions.all.values().filter(|s| filter.fits(s, call.session, self.now.mono));
-        let victims: Vec<SessionId> = victims.map(|s| s.id).collect();
+        let victims = Vec::from_iter(self.matching(&filters, call.session).map(|s| s.id));
         match (old_form, victims.is_empty()) {
             (true, true) => r.error("ERR No such client"),
             (true, false) => r.ok(),
@@ -140,28 +112,20 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_client_reply(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let quiet = match call.word(2).as_str() {
-            "on" => ReplyMode::No,
-            "off" => ReplyMode::Off,
-            "skip" => ReplyMode::SkipNext,
-            _ => return Err(SYNTAX.into()),
-        };
-        if let Some(s) = self.sessions.all.get_mut(&call.session) {
-            s.quiet = quiet;
-        }
-        if quiet == ReplyMode::No {
+        let Some(s) = self.sessions.all.get_mut(&call.session) else { return Ok(Done::Later) };
+        if s.reply_mode.change(&call.args[2])? {
             r.ok();
         }
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_client_no_evict(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let on = on_off(call)?;
+        let on = on_or_off(&call.args[2])?;
         self.change_session(call, r, |s| s.no_evict = on)
     }
 
     pub(crate) fn cmd_client_no_touch(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let on = on_off(call)?;
+        let on = on_or_off(&call.args[2])?;
         self.change_session(call, r, |s| s.no_touch = on)
     }
 }
@@ -169,7 +133,7 @@ impl Sentinel {
 /// Commands about keys: a sentinel has none, so nothing is tracked or blocked.
 impl Sentinel {
     pub(crate) fn cmd_client_tracking(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        if on_off(call)? {
+        if on_or_off(&call.args[2])? {
             r.error("ERR a sentinel has no keys to track")
         } else {
             r.ok()
@@ -212,76 +176,27 @@ impl Sentinel {
     }
 }
 
-fn on_off(call: &Call<'_>) -> Result<bool, &'static str> {
-    match call.word(2).as_str() {
-        "on" => Ok(true),
-        "off" => Ok(false),
-        _ => Err(SYNTAX),
-    }
+fn flags(s: &Session) -> &'static str {
+    [(s.subscriptions() > 0, "P"), (s.no_evict, "e"), (s.no_touch, "T")]
+        .into_iter()
+        .find_map(|(is_set, flag)| is_set.then_some(flag))
+        .unwrap_or("N")
 }
 
-fn session_id(id: i64) -> Result<SessionId, &'static str> {
-    u64::try_from(id).ok().filter(|id| *id > 0).map(SessionId).ok_or("ERR client-id should be greater than 0")
-}
-
-fn unknown_type(name: &str) -> String {
-    format!("ERR Unknown client type '{name}'")
-}
-
-fn kind_of(s: &Session) -> &'static str {
-    if s.subscriptions() > 0 { "pubsub" } else { "normal" }
-}
-
-/// The filter of `CLIENT KILL` and `CLIENT LIST`.
-#[derive(Default)]
-struct Filter {
-    /// Empty for any.
-    ids: Vec<SessionId>,
-    addr: Option<String>,
-    laddr: Option<String>,
-    kind: Option<String>,
-    user: Option<Vec<u8>>,
-    max_age: Option<u64>,
-    skip_me: bool,
-}
-
-impl Filter {
-    fn parse(call: &Call<'_>, users: &Users) -> Result<Filter, String> {
-        let mut f = Filter { skip_me: true, ..Filter::default() };
-        for i in (2..call.args.len()).step_by(2) {
-            let value = call.args.get(i + 1).ok_or(SYNTAX)?;
-            let (text, word) = (call.text(i + 1), call.word(i + 1));
-            match (call.word(i).as_str(), word.as_str()) {
-                ("id", _) => f.ids = vec![session_id(call.number(i + 1).unwrap_or(0))?],
-                ("addr", _) => f.addr = Some(text),
-                ("laddr", _) => f.laddr = Some(text),
-                ("type", "normal" | "pubsub" | "master" | "replica" | "slave" | "primary") => {
-                    f.kind = Some(word)
-                }
-                ("type", _) => return Err(unknown_type(&text)),
-                ("user", _) if users.get(value).is_none() => {
-                    return Err(format!("ERR No such user '{text}'"));
-                }
-                ("user", _) => f.user = Some(value.clone()),
-                ("maxage", _) => {
-                    let age = call.number(i + 1).ok_or("ERR maxage is not an integer or out of range")?;
-                    let age = u64::try_from(age).ok().filter(|age| *age > 0);
-                    f.max_age = Some(age.ok_or("ERR maxage should be greater than 0")?);
-                }
-                ("skipme", "yes" | "no") => f.skip_me = word == "yes",
-                _ => return Err(SYNTAX.into()),
-            }
-        }
-        Ok(f)
-    }
-
-    fn fits(&self, s: &Session, me: SessionId, now: Mono) -> bool {
-        (self.ids.is_empty() || self.ids.contains(&s.id))
-            && self.addr.as_ref().is_none_or(|a| *a == s.remote)
-            && self.laddr.as_ref().is_none_or(|a| *a == s.local)
-            && self.kind.as_deref().is_none_or(|k| k == kind_of(s))
-            && self.user.as_ref().is_none_or(|user| *s.user.name == **user)
-            && self.max_age.is_none_or(|limit| now.since(s.since).as_secs() >= limit)
-            && !(self.skip_me && s.id == me)
+fn described(s: &Session, now: Mono) -> Described<'_> {
+    Described {
+        id: s.id.0,
+        kind: if s.subscriptions() > 0 { ClientKind::Pubsub } else { ClientKind::Normal },
+        user: Some(&s.user.name),
+        addr: &s.remote,
+        laddr: &s.local,
+        name: s.name.as_bytes(),
+        lib_name: s.lib_name.as_bytes(),
+        lib_version: s.lib_ver.as_bytes(),
+        flags: flags(s).to_owned(),
+        redirects: false,
+        db: 0,
+        age: now.since(s.since),
+        idle: now.since(s.last),
     }
 }

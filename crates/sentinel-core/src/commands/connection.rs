@@ -2,15 +2,14 @@
 
 use super::{Call, Done, Outcome, SYNTAX};
 use crate::Sentinel;
-use crate::clients::ReplyMode;
-use tanist_acl::{DEFAULT, Reason};
+use tanist_acl::Reason;
+use tanist_connection::client::ReplyMode;
+use tanist_connection::login::{Greeting, HELLO_BEFORE_LOGIN, Hello, Login};
+use tanist_connection::subscriber::pong;
 use tanist_resp::{Proto, Reply};
 
 /// The reported Redis version; clients detect features by it.
 pub(crate) const REDIS_VERSION: &str = "7.2.4";
-
-const NO_PASSWORD: &str = "ERR AUTH <password> called without any password configured for the default user. Are you \
-                           sure your configuration is correct?";
 
 impl Sentinel {
     pub(crate) fn cmd_ping(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
@@ -18,31 +17,23 @@ impl Sentinel {
             return Err(super::wrong_arity("ping"));
         }
         let listening = self.sessions.all.get(&call.session).is_some_and(|s| s.is_subscriber());
-        match (listening, call.args.get(1)) {
-            (true, arg) => {
-                r.array(2);
-                r.bulk(b"pong");
-                r.bulk(arg.map_or(b"", |a| a.as_slice()));
-            }
-            (false, None) => r.simple("PONG"),
-            (false, Some(text)) => r.bulk(text),
-        }
+        pong(call.words(1).next(), listening, r);
         Ok(Done::Now)
     }
 
     pub(crate) fn cmd_auth(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        match call.args {
-            [_, pass] if self.try_node_password(call.session, pass) => {}
-            [_, _] if self.acl.users.default().no_password => return Err(NO_PASSWORD.into()),
-            [_, pass] => self.log_in(call, DEFAULT, pass)?,
-            [_, user, pass] => self.log_in(call, user, pass)?,
-            _ => return Err(SYNTAX.into()),
+        if !matches!(call.args, [_, password] if self.try_node_password(call.session, password)) {
+            self.log_in(call, Login::of_auth(call.words(1), &self.acl.users)?)?;
         }
         r.ok();
         Ok(Done::Now)
     }
 
-    fn log_in(&mut self, call: &Call<'_>, name: &[u8], pass: &[u8]) -> Result<(), &'static str> {
+    fn log_in(
+        &mut self,
+        call: &Call<'_>,
+        Login { user: name, password: pass }: Login<'_>,
+    ) -> Result<(), &'static str> {
         // The client may also name the user that the sentinel has on the nodes.
         let has_node_password = self.try_node_password(call.session, pass);
         let user = self.acl.users.get(name).or(has_node_password.then(|| self.acl.users.default()));
@@ -57,57 +48,19 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_hello(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let proto = match call.number(1) {
-            _ if call.args.len() == 1 => self.sessions.proto(call.session),
-            None => return Err("ERR Protocol version is not an integer or out of range".into()),
-            Some(2) => Proto::Resp2,
-            Some(3) => Proto::Resp3,
-            Some(_) => return Err("NOPROTO unsupported protocol version".into()),
-        };
-        // The last option of each kind counts.
-        let (mut login, mut name) = (None, None);
-        let mut i = 2;
-        while i < call.args.len() {
-            let left = call.args.len() - i - 1;
-            match call.word(i).as_str() {
-                "auth" if left >= 2 => {
-                    login = Some((&call.args[i + 1], &call.args[i + 2]));
-                    i += 3;
-                }
-                "setname" if left >= 1 => {
-                    name = Some(call.text(i + 1));
-                    i += 2;
-                }
-                _ => return Err(format!("ERR Syntax error in HELLO option '{}'", call.text(i))),
-            }
-        }
-        super::client::check_plain(name.as_deref().unwrap_or_default(), "Client names")?;
-        login.map_or(Ok(()), |(user, password)| self.log_in(call, user, password))?;
-        let open = self.acl.users.default().is_open();
-        let is_public = self.acl.is_public("hello", call.args);
+        let hello = Hello::parse(call.words(1))?;
+        hello.login.map_or(Ok(()), |login| self.log_in(call, login))?;
+        let is_admitted = self.acl.users.default().is_open() || self.acl.is_public("hello", call.args);
         let Some(s) = self.sessions.all.get_mut(&call.session) else { return Ok(Done::Later) };
-        if !s.authenticated && !open && !is_public {
-            return Err("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
-                 <user> <pass> option can be used to authenticate the client and select the RESP protocol version at \
-                 the same time".into());
+        if !s.authenticated && !is_admitted {
+            return Err(HELLO_BEFORE_LOGIN.into());
         }
-        if let Some(name) = name {
-            s.name = name;
+        if let Some(name) = hello.name {
+            s.name = String::from_utf8_lossy(name).into_owned();
         }
-        s.proto = proto;
-        let id = s.id.0;
-        r.set_proto(proto);
-        r.map(6);
-        for (field, value) in [("server", "redis"), ("version", REDIS_VERSION)] {
-            r.bulk_str(field);
-            r.bulk_str(value);
-        }
-        r.bulk_str("proto");
-        r.int(if proto == Proto::Resp3 { 3 } else { 2 });
-        r.bulk_str("id");
-        r.int(i64::try_from(id).unwrap_or(i64::MAX));
-        r.bulk_str("mode");
-        r.bulk_str("sentinel");
+        s.proto = hello.proto.unwrap_or(s.proto);
+        r.set_proto(s.proto);
+        Greeting { version: REDIS_VERSION, proto: s.proto, id: s.id.0, mode: "sentinel" }.write(1, r);
         r.bulk_str("modules");
         r.array(0);
         Ok(Done::Now)
@@ -128,7 +81,7 @@ impl Sentinel {
             s.authenticated = user.is_open();
             s.node_passwords.clear();
             s.user = user;
-            s.quiet = ReplyMode::No;
+            s.reply_mode = ReplyMode::On;
             s.no_evict = false;
             s.no_touch = false;
         }

@@ -12,7 +12,6 @@ mod set;
 mod show;
 mod table;
 
-use crate::clients::ReplyMode;
 use crate::clients::acl::{check, object};
 use crate::{Level, Sentinel, SessionId};
 use table::{Spec, TABLE};
@@ -40,7 +39,12 @@ pub(crate) struct Call<'a> {
     pub(crate) args: &'a [Vec<u8>],
 }
 
-impl Call<'_> {
+impl<'a> Call<'a> {
+    /// Returns the arguments from this index on.
+    pub(crate) fn words(&self, first: usize) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        self.args.iter().skip(first).map(Vec::as_slice)
+    }
+
     /// Returns an argument as text; invalid UTF-8 is replaced.
     pub(crate) fn text(&self, i: usize) -> String {
         self.args.get(i).map_or_else(String::new, |a| String::from_utf8_lossy(a).into_owned())
@@ -108,9 +112,6 @@ impl Sentinel {
             return;
         }
         s.commands += 1;
-        if s.quiet == ReplyMode::SkipNext {
-            s.quiet = ReplyMode::Skip;
-        }
         let proto = s.proto;
         let mut bytes = Vec::new();
         let call = Call { session, args: &args };
@@ -126,10 +127,7 @@ impl Sentinel {
             self.sessions.counts.errors += 1;
         }
         let Some(s) = self.sessions.all.get_mut(&session) else { return };
-        let silent = matches!(s.quiet, ReplyMode::Skip | ReplyMode::Off);
-        if s.quiet == ReplyMode::Skip {
-            s.quiet = ReplyMode::No;
-        }
+        let silent = !s.reply_mode.end_command();
         match done {
             Done::Now if !bytes.is_empty() && !silent => self.reply(session, bytes),
             Done::Saving if !silent => self.reply_if_saved(session, bytes),
@@ -182,12 +180,8 @@ impl Sentinel {
             self.record_refusal(call.session, denied.reason, object, &user.name);
             return Some(denied.error(&user, full_name));
         }
-        (listens && !table::FOR_LISTENERS.contains(&full_name)).then(|| {
-            format!(
-                "ERR Can't execute '{full_name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are \
-                 allowed in this context"
-            )
-        })
+        (listens && !table::FOR_LISTENERS.contains(&full_name))
+            .then(|| tanist_connection::subscriber::refusal(full_name))
     }
 
     /// Saves the configuration, then ends the process. For `SHUTDOWN` and signals.

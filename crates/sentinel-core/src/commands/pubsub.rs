@@ -6,6 +6,7 @@ use crate::clients::Session;
 use crate::peers::parse_hello;
 use crate::removals::EXCLUDED;
 use std::collections::BTreeSet;
+use tanist_connection::subscriber::confirm;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Reply;
 
@@ -23,17 +24,6 @@ impl Kind {
             Kind::Pattern => &mut s.patterns,
         }
     }
-}
-
-/// Writes the reply for one channel or pattern.
-fn confirm(r: &mut Reply<'_>, word: &str, name: Option<&[u8]>, s: &Session) {
-    r.push(3);
-    r.bulk_str(word);
-    match name {
-        Some(name) => r.bulk(name),
-        None => r.null(),
-    }
-    r.int(s.subscriptions() as i64);
 }
 
 impl Sentinel {
@@ -57,7 +47,7 @@ impl Sentinel {
         let Some(s) = self.sessions.all.get_mut(&call.session) else { return Ok(Done::Later) };
         for name in &call.args[1..] {
             kind.names(s).insert(name.clone());
-            confirm(r, word, Some(name), s);
+            confirm(word, Some(name), s.subscriptions(), r);
         }
         Ok(Done::Now)
     }
@@ -67,11 +57,11 @@ impl Sentinel {
         let all: Vec<Vec<u8>> = kind.names(s).iter().cloned().collect();
         let names = if call.args.len() > 1 { call.args[1..].to_vec() } else { all };
         if names.is_empty() {
-            confirm(r, word, None, s);
+            confirm(word, None, s.subscriptions(), r);
         }
         for name in &names {
             kind.names(s).remove(name);
-            confirm(r, word, Some(name), s);
+            confirm(word, Some(name), s.subscriptions(), r);
         }
         Ok(Done::Now)
     }

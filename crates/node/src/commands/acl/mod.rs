@@ -6,7 +6,7 @@ pub(super) mod users;
 
 use crate::clients::acl::sentence;
 use crate::commands::prelude::*;
-use tanist_acl::random_password;
+use tanist_connection::users::{categories, generate_password};
 use tanist_text::acl::{CATEGORIES, OPTIONAL_CATEGORIES};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -38,43 +38,21 @@ fn whoami(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 
 /// `ACL CAT [category]`
 fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    if args.len() > 3 {
-        return Err(usage(args));
-    }
-    let Some(category) = args.get(2) else {
-        let names =
-            Vec::from_iter(CATEGORIES.into_iter().chain(ctx.node.config.modules().map(|it| it.category())));
-        let mut reply = ctx.reply();
-        reply.array(names.len());
-        for name in names {
-            reply.bulk_str(name);
-        }
-        return Ok(());
+    let offered = CATEGORIES.into_iter().chain(ctx.node.config.modules().map(|it| it.category()));
+    let commands = |category: &str| {
+        let exists = CATEGORIES.contains(&category) || OPTIONAL_CATEGORIES.contains(&category);
+        exists.then(|| {
+            ctx.node.table.offered().filter(|c| c.in_category(category)).map(|c| c.full_name).collect()
+        })
     };
-    let category = String::from_utf8_lossy(category).to_ascii_lowercase();
-    if !CATEGORIES.iter().chain(&OPTIONAL_CATEGORIES).any(|name| *name == category) {
-        return Err(Error::new(format!("ERR Unknown category '{}'", quoted(args.at(2)))));
-    }
-    let commands: Vec<&str> =
-        ctx.node.table.offered().filter(|c| c.in_category(&category)).map(|c| c.full_name).collect();
-    let mut reply = ctx.reply();
-    reply.array(commands.len());
-    for name in commands {
-        reply.bulk_str(name);
-    }
-    Ok(())
+    categories(args.skip(1).iter(), offered, commands, &mut Reply::new(ctx.out, ctx.session.proto))
+        .map_err(Error::new)
 }
 
-/// `ACL GENPASS [bits]`: hexadecimal digits from the node's random generator.
+/// `ACL GENPASS [bits]`
 fn genpass(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let bits = match args.get(2) {
-        _ if args.len() > 3 => return Err(usage(args)),
-        None => 256,
-        Some(text) => parse_int(text)?,
-    };
-    let password = random_password(bits, &mut ctx.node.rng).map_err(Error::fixed)?;
-    ctx.reply().bulk_str(&password);
-    Ok(())
+    let mut reply = Reply::new(ctx.out, ctx.session.proto);
+    generate_password(args.skip(1).iter(), &mut ctx.node.rng, &mut reply).map_err(Error::new)
 }
 
 /// `ACL DRYRUN username command [argument ...]`
@@ -99,14 +77,6 @@ fn dryrun(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
     }
     Ok(())
-}
-
-/// Error if a subcommand gets too many arguments.
-fn usage(args: Args<'_, '_>) -> Error {
-    Error::new(format!(
-        "ERR unknown subcommand or wrong number of arguments for '{}'. Try ACL HELP.",
-        quoted(args.at(1))
-    ))
 }
 
 /// `ACL HELP`

@@ -8,6 +8,7 @@ use crate::node::Node;
 use crate::output::Outputs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tanist_connection::users as shared;
 use tanist_protocol::FILE_FOLLOWER;
 use tanist_types::LogPos;
 
@@ -46,27 +47,19 @@ pub(crate) const COMMANDS: &[TableEntry] = &[
 
 /// `ACL USERS`
 fn users(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let mut reply = Reply::new(ctx.out, ctx.session.proto);
-    reply.array(ctx.node.clients.users.iter().len());
-    ctx.node.clients.users.iter().for_each(|user| reply.bulk(&user.name));
+    shared::names(&ctx.node.clients.users, &mut Reply::new(ctx.out, ctx.session.proto));
     Ok(())
 }
 
-/// `ACL LIST`; passwords are shown as their SHA-256 digests.
+/// `ACL LIST`
 fn list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let mut reply = Reply::new(ctx.out, ctx.session.proto);
-    reply.array(ctx.node.clients.users.iter().len());
-    ctx.node.clients.users.iter().for_each(|user| reply.bulk(&user.line()));
+    shared::list(&ctx.node.clients.users, &mut Reply::new(ctx.out, ctx.session.proto));
     Ok(())
 }
 
 /// `ACL GETUSER name`
 fn getuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let Some(user) = ctx.node.clients.users.get(args.at(2)).cloned() else {
-        ctx.reply().null();
-        return Ok(());
-    };
-    user.write_to(&mut ctx.reply());
+    shared::describe(&ctx.node.clients.users, args.at(2), &mut Reply::new(ctx.out, ctx.session.proto));
     Ok(())
 }
 
@@ -98,9 +91,7 @@ fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `ACL DELUSER name [name ...]`
 fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names = args.skip(2);
-    if names.iter().any(|name| name == DEFAULT) {
-        return Err(Error::new("ERR The 'default' user cannot be removed"));
-    }
+    shared::require_deletable(names.iter()).map_err(Error::fixed)?;
     let names: BTreeSet<&[u8]> = names.iter().collect();
     let removed = names.iter().filter(|name| ctx.node.clients.users.get(name).is_some()).count();
     if ctx.node.logs_users() {
@@ -157,7 +148,7 @@ impl Node {
         self.adopt_users_of(ids, outs);
     }
 
-    /// The same when any user may have changed.
+    /// Applies the present users to all sessions, except the running one.
     pub(crate) fn adopt_all_users(&mut self, outs: &mut Outputs) {
         self.adopt_users_of(self.clients.sessions.ids().collect(), outs);
     }
@@ -171,7 +162,7 @@ impl Node {
         ids.into_iter().for_each(|id| self.adopt_user(id, outs));
     }
 
-    /// The same for one session. A suspended script or transaction keeps its permissions until it has ended.
+    /// Applies its present user to one session. A suspended script or transaction keeps its permissions until it has ended.
     pub(crate) fn adopt_user(&mut self, id: SessionId, outs: &mut Outputs) {
         let Some(mut session) = self.clients.sessions.take(id) else { return };
         let user = self.clients.users.get(&session.user.name);

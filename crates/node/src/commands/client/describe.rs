@@ -1,9 +1,10 @@
 //! `CLIENT LIST` and `CLIENT INFO`.
 
-use super::filter::{Filters, syntax};
+use super::filter::{self, described, syntax};
 use crate::clients::describe::{Running, line};
 use crate::clients::session::{Session, SessionId};
 use crate::commands::prelude::*;
+use tanist_connection::Filters;
 use tanist_protocol::session::ClientId;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -49,7 +50,7 @@ const FILTERS: &[Arg] = &syntax(
 
 /// `CLIENT LIST [filter ...]`
 fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let filters = Filters::parse(ctx, args.skip(2), false)?;
+    let filters = filter::parse(ctx, args, false)?;
     let mut text = String::new();
     for id in matching(ctx, &filters) {
         if let Some(session) = session(ctx, id) {
@@ -71,11 +72,13 @@ fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// The connections that match the filters, oldest first. Closing ones are left out.
-pub(super) fn matching(ctx: &Ctx<'_>, filters: &Filters) -> Vec<SessionId> {
+pub(super) fn matching(ctx: &Ctx<'_>, filters: &Filters<'_>) -> Vec<SessionId> {
     let own = ctx.session.id;
     let is_open = |s: &&Session| s.id == own || s.is_open();
     let matches = |&id: &SessionId| {
-        session(ctx, id).filter(is_open).is_some_and(|s| filters.matches(s, id == own, ctx.now.mono))
+        session(ctx, id)
+            .filter(is_open)
+            .is_some_and(|s| filters.matches(&described(s, ctx.now.mono), id == own))
     };
     let Some(ids) = filters.ids() else { return all(ctx).into_iter().filter(matches).collect() };
     let listed = ids.iter().filter_map(|id| ctx.node.clients.sessions.find(ClientId(*id)));

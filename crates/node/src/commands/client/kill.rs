@@ -1,7 +1,7 @@
 //! `CLIENT KILL` and `CLIENT UNBLOCK`.
 
 use super::describe::{all, matching, session};
-use super::filter::{Filters, syntax};
+use super::filter::{self, syntax};
 use crate::clients::session::SessionId;
 use crate::commands::prelude::*;
 use tanist_protocol::session::ClientId;
@@ -85,7 +85,7 @@ fn kill(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 3 {
         return kill_address(ctx, args.at(2));
     }
-    let filters = Filters::parse(ctx, args.skip(2), true)?;
+    let filters = filter::parse(ctx, args, true)?;
     let ids = matching(ctx, &filters);
     let count = ids.len() as i64;
     for id in ids {

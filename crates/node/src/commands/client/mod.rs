@@ -8,9 +8,8 @@ mod tracking;
 
 pub(super) use tracking::stop as stop_tracking;
 
-use super::connection::check_name;
-use crate::clients::session::ReplyMode;
 use crate::commands::prelude::*;
+use tanist_connection::client::{self as shared, Library, check_name};
 
 pub(super) const FILES: &[&[TableEntry]] =
     &[describe::COMMANDS, kill::COMMANDS, COMMANDS, pause::COMMANDS, tracking::COMMANDS];
@@ -81,8 +80,7 @@ fn getname(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 
 /// `CLIENT SETNAME name`
 fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    check_name(args.at(2))?;
-    ctx.session.name = args.at(2).into();
+    ctx.session.name = check_name(args.at(2)).map_err(Error::new)?.into();
     ctx.request_priority();
     ctx.reply().ok();
     Ok(())
@@ -90,38 +88,18 @@ fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `CLIENT SETINFO (lib-name | lib-ver) value`
 fn setinfo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let option = String::from_utf8_lossy(args.at(2)).to_ascii_lowercase();
-    let slot = match option.as_str() {
-        "lib-name" => &mut ctx.session.lib_name,
-        "lib-ver" => &mut ctx.session.lib_version,
-        _ => {
-            let given = String::from_utf8_lossy(args.at(2));
-            return Err(Error::new(format!("ERR Unrecognized option '{given}'")));
-        }
-    };
-    if check_name(args.at(3)).is_err() {
-        let text = format!("ERR {option} cannot contain spaces, newlines or special characters.");
-        return Err(Error::new(text));
+    match Library::parse(args.at(2), args.at(3)).map_err(Error::new)? {
+        Library::Name(name) => ctx.session.lib_name = name.into(),
+        Library::Version(version) => ctx.session.lib_version = version.into(),
     }
-    *slot = args.at(3).into();
     ctx.reply().ok();
     Ok(())
 }
 
 /// `CLIENT REPLY (ON | OFF | SKIP)`
 fn reply(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let mode = args.at(2);
-    if mode.eq_ignore_ascii_case(b"on") {
-        ctx.session.reply_mode = ReplyMode::On;
+    if ctx.session.reply_mode.change(args.at(2)).map_err(Error::fixed)? {
         ctx.reply().ok();
-    } else if mode.eq_ignore_ascii_case(b"off") {
-        ctx.session.reply_mode = ReplyMode::Off;
-    } else if mode.eq_ignore_ascii_case(b"skip") {
-        if ctx.session.reply_mode != ReplyMode::Off {
-            ctx.session.reply_mode = ReplyMode::SkipNext;
-        }
-    } else {
-        return Err(Error::SYNTAX);
     }
     Ok(())
 }
@@ -151,7 +129,7 @@ fn import_source(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn on_or_off(word: &[u8]) -> Result<bool, Error> {
-    keyword(word, [("on", true), ("off", false)])
+    shared::on_or_off(word).map_err(Error::fixed)
 }
 
 /// `CLIENT CAPA capability [capability ...]`. Ignores unknown ones, so that later clients work.
