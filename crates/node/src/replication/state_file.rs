@@ -4,7 +4,7 @@ use super::Repl;
 use crate::log::Log;
 use crate::output::{Output, Outputs};
 use std::time::Duration;
-use tanist_replication::{PersistId, encode_state};
+use tanist_replication::{Members, PersistId, encode_state};
 use tanist_types::{Mono, Now};
 
 /// Time after which a failed write is retried.
@@ -83,9 +83,10 @@ impl Repl {
             true => (stored.log.end, stored.log.lineage.clone()),
             false => (log.end(), log.lineage.clone()),
         };
-        // A log that was lost in a restart does not say that the group has ended.
-        let knows_members = self.has_current_members(log);
-        if lineage.members().is_none() && !knows_members {
+        // A log that was lost in a restart does not show that the group has ended, nor an old snapshot that its list is back.
+        let version = |list: Option<&Members>| list.map(Members::version);
+        let is_older = version(lineage.members()) < version(stored.members());
+        if is_older && !self.has_current_members(log) {
             lineage.set_members(stored.members().cloned());
         }
         if let Some((id, durable)) = self.election.take_write(&lineage, end) {
