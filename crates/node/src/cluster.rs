@@ -89,7 +89,7 @@ pub(crate) struct MapWaiters {
 pub(crate) struct MapWaiter {
     pub(crate) session: SessionId,
     pub(crate) viewer: Viewer,
-    /// That of the report which it has.
+    /// Digest of the client's last map.
     pub(crate) digest: u64,
     pub(crate) until: Mono,
 }

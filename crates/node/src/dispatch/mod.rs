@@ -141,7 +141,7 @@ impl Node {
             self.clients.batch_reply_limit = usize::MAX;
             if result.next == Next::Continue {
                 session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
-                // That included the commands, whose data the keys may have now.
+                // The last report counted the buffer of these commands, which the keys may share now and would count twice.
                 session.spare = 0;
             } else if result.done > 1 {
                 // The shell frees the commands before the one that waits, and then reports its buffer.

@@ -46,7 +46,7 @@ pub(crate) struct Log {
     pub(crate) selected: Option<DbIndex>,
     /// Effects of the running command or transaction.
     pub(crate) effects: Effects,
-    /// What they may refer to.
+    /// Request buffer that the effects borrow from.
     pub(crate) request: SharedRequest,
     /// Number of changes made by the running command.
     pub(crate) dirty: u64,

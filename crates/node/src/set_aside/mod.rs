@@ -74,7 +74,8 @@ pub(crate) struct SetAside {
     /// When they are checked next; `None` while a check runs, or there are none.
     next_review: Option<Mono>,
     running: Option<Box<Running>>,
-    /// What the last full resync has not set aside. If that resync breaks off, only the data files and its source have it.
+    /// The part of the log that this node shares with the source of its last full resync, and so has not set aside. If that
+    /// resync breaks off, only the data files and the source have it.
     pub(crate) shared: Option<SharedLog>,
     /// Number of the last file that was begun.
     number: u64,

@@ -89,7 +89,7 @@ pub(super) fn may_be_promoted(e: &Election<'_>, c: Candidate<'_>) -> Result<(), 
     may_be_last_resort(e, c)
 }
 
-/// Checks those that also hold when all nodes have restarted.
+/// Checks the conditions that also apply to a last resort, which is elected when all nodes have restarted.
 pub(super) fn may_be_last_resort(e: &Election<'_>, c: Candidate<'_>) -> Result<(), Obstacle> {
     erases_no_missing_node(e, c)?;
     shows_all_its_data(c)?;

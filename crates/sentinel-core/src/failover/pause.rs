@@ -184,7 +184,7 @@ impl Sentinel {
     /// Lets the primary accept writes again, after the switchover of this epoch.
     pub(super) fn end_pause(&mut self, g: &mut Group, epoch: Epoch) {
         if !g.is_tanist() {
-            // That would also end the pause of a later switchover. Otherwise ours ends by itself.
+            // After a later election, `CLIENT UNPAUSE` could end the pause of another switchover. Ours then runs out.
             if g.ballot.vote.epoch <= epoch {
                 self.unpause_classic(g, g.primary);
             }

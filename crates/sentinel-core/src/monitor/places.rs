@@ -53,8 +53,8 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
         && !promised()
 }
 
-/// Returns whether a node commits together with others, none of which has ever had its place here. A group reports no name
-/// before its first election, so only these ids tell it from ours.
+/// Returns whether a node commits together with others, none of which this sentinel has confirmed. A group reports no name
+/// before its first election, so only these ids distinguish it from ours.
 fn has_other_members(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
     let Some(members) = status.members.as_ref().filter(|members| members.len() > 1) else { return false };
     let listed = g.primary().report.as_ref().and_then(|report| report.status.members.as_ref());

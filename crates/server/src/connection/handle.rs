@@ -80,7 +80,7 @@ impl Handle {
         self.request_write()
     }
 
-    /// The same for what is in the inbox already.
+    /// Requests a write of the pending output. Returns whether the caller must have [`Handle::write_inbox`] called.
     #[inline]
     pub(crate) fn request_write(&self) -> bool {
         if !self.is_idle.get() {
@@ -139,7 +139,7 @@ impl Handle {
         self.wake();
     }
 
-    /// Takes the replies of a batch that has run in a turn, and its buffer. Returns that if it has no more input. The caller
+    /// Takes the replies of a batch that has run in a turn, and its buffer. Returns the buffer if it is empty. The caller
     /// then [requests a write](Handle::request_write).
     #[inline]
     pub(crate) fn end_turn(
