@@ -54,15 +54,16 @@ impl Sentinel {
     /// would follow it for ever, without a part in any failover.
     pub(super) fn discover_left_replicas(&mut self, g: &mut Group, ix: NodeIx) {
         let now = self.now.mono;
-        let follows = |n: &DataNode| n.ix != g.primary && n.info.link_up && n.follows(g.primary());
+        let follows = |n: &DataNode| n.ix != g.primary && n.follows(g.primary());
         let has_rejoined = g.nodes.get(&ix).is_some_and(follows);
         let Some(n) = g.nodes.get_mut(&ix).filter(|_| has_rejoined) else { return };
         match n.placement.left_replicas {
-            LeftReplicas::AwaitingLink => {
+            LeftReplicas::AwaitingLink if n.info.link_up => {
                 n.placement.left_replicas = LeftReplicas::AwaitedUntil(now + timing::LEFT_REPLICAS_TIMEOUT);
             }
+            // Also without its link, which it closes first when it shuts down.
             LeftReplicas::AwaitedUntil(end) if now < end => {}
-            LeftReplicas::AwaitedUntil(_) | LeftReplicas::None => return,
+            LeftReplicas::AwaitingLink | LeftReplicas::AwaitedUntil(_) | LeftReplicas::None => return,
         }
         let is_replica = |addr: &&Addr| !n.info.readers.iter().any(|reader| reader.same(addr));
         for addr in Vec::from_iter(n.info.replicas.iter().filter(is_replica).cloned()) {
