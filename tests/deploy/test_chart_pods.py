@@ -72,9 +72,9 @@ class Operator:
     def fail_over(self, number):
         run(self.program, "failover", "--sentinel", SENTINEL, "--to", f"{host_name(number)}:6379")
 
-    def require_silent_after(self, value):
-        values = [self.view(number).get("silent-after-milliseconds") for number in self.release.pods]
-        assert values == [value] * len(values), values
+    def require_silent_after(self, expected):
+        values = [self.view(number).get("silent-after-milliseconds") for number in sorted(self.release.pods)]
+        assert values == expected, values
 
     def require_removals(self, state, numbers):
         """Waits until the log of the group has the nodes of these pods in this state."""
@@ -119,10 +119,10 @@ def test_new_group(install):
     operator.require_no_writes()
     release.settle()
     operator.await_group()
-    operator.require_silent_after("300")
+    operator.require_silent_after(["300"] * 3)
     with operator.step("from three to five pods"):
         release.render({COUNT: 5})
-    operator.require_silent_after("300")
+    operator.require_silent_after(["300"] * 5)
     operator.fail_over(4)
     with operator.step("from five to three pods, without that of the primary"):
         release.render({COUNT: 3})
@@ -170,7 +170,7 @@ def test_grown_group(install):
 
 
 def test_existing_group(site, install):
-    """The release has TLS, and at first neither heartbeats nor quorum commit."""
+    """The release has TLS, and at first no heartbeats."""
     file, key = certificate(site.directory / "tls.crt", "-addext", f"subjectAltName=DNS:*.{DOMAIN}")
     files = [file, key, authority := shutil.copy(file, site.directory / "ca.crt")]
     os.environ.update({f"TANIST_TLS_{name}_FILE": str(path) for name, path in zip(("CERT", "KEY", "CA"), files)})
@@ -180,12 +180,13 @@ def test_existing_group(site, install):
     operator.await_group()
     with operator.step("upgrade to the default values and five pods"):
         release.render({SILENT_AFTER: None, COUNT: 5})
-    operator.require_silent_after(None)
-    with operator.step("from five to three pods, without quorum commit"):
+    # A sentinel has stored the former value.
+    operator.require_silent_after([None] * 3 + ["300"] * 2)
+    with operator.step("from five to three pods"):
         release.render({COUNT: 3})
-    with operator.step("turn on quorum commit and heartbeats"):
+    with operator.step("require quorum commit, and turn on heartbeats"):
         release.render({"quorumCommit": True, SILENT_AFTER: 900})
-    operator.require_silent_after("900")
+    operator.require_silent_after(["900"] * 3)
 
 
 def test_shrunk_group(install):
@@ -299,7 +300,7 @@ def test_log_off_and_on(install):
 
 
 def test_sharded(tanist, install):
-    """A cluster, which gets quorum commit in its first upgrade."""
+    """A cluster, whose first upgrade changes quorum commit from `auto` to `yes`."""
     release, _ = install({"cluster.enabled": True, "cluster.shards": 2, "replica.drainSeconds": 0})
     writer = Writer(Client([(f"10.0.0.{number + 1}", 6379) for number in range(4)], PASSWORD))
 
@@ -310,7 +311,7 @@ def test_sharded(tanist, install):
         def has_shape():
             shards = healthy(tanist, "--cluster", f"{host_name(0)}:6379")
             slots = [sum(last - first + 1 for first, last in shard["slots"]) for shard in shards]
-            assert all(bool(shard["quorum"]) == bool(release.values.get("quorumCommit")) for shard in shards), shards
+            assert all(shard["quorum"] for shard in shards), shards
             return [len(shard["nodes"]) for shard in shards] == [size] * count and min(slots) * count > 15000
 
         wait(f"{count} shards", has_shape, interval=0.5)
