@@ -60,6 +60,8 @@ pub(crate) struct NodeInfo {
     pub(crate) member_count: usize,
     /// The members of quorum commit that have an address.
     pub(crate) members: Vec<(NodeId, Addr)>,
+    /// The ids of all members. A primary lacks its own address until a sentinel has monitored it.
+    pub(crate) member_ids: Vec<NodeId>,
 }
 
 impl NodeInfo {
@@ -103,7 +105,7 @@ impl NodeInfo {
                 }
                 "tanist_quorum_members" => info.member_count = value.parse().unwrap_or(0),
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
-                _ if name.starts_with(Member::FIELD) => info.members.extend(parse_member(value)),
+                _ if name.starts_with(Member::FIELD) => info.add_member(value),
                 _ if name.starts_with("db") && value.starts_with("keys=") => info.has_keys = true,
                 _ if is_replica(name) => {
                     info.replicas.extend(parse_replica(value));
@@ -127,6 +129,13 @@ impl NodeInfo {
             info.primary = Some(Addr::new(host, port));
         }
         info
+    }
+
+    fn add_member(&mut self, value: &str) {
+        let Some(member) = Member::parse(value) else { return };
+        let Ok(id) = member.id.parse() else { return };
+        self.member_ids.push(id);
+        self.members.extend(member.endpoint().map(|(host, port)| (id, Addr::new(host, port))));
     }
 
     /// Returns the replication offset to compare nodes by: processed by a replica, or produced by a primary.
@@ -165,13 +174,6 @@ fn parse_replica(value: &str) -> Option<Addr> {
     }
 }
 
-/// Returns the id and the address of a member of quorum commit.
-fn parse_member(value: &str) -> Option<(NodeId, Addr)> {
-    let member = Member::parse(value)?;
-    let (host, port) = member.endpoint()?;
-    Some((member.id.parse().ok()?, Addr::new(host, port)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -192,7 +194,7 @@ mod tests {
         assert!(info.run_id.is_some());
         assert_eq!(info.tanist_version, None);
         let members: Vec<&Addr> = info.members.iter().map(|(_, addr)| addr).collect();
-        assert_eq!(members, [&Addr::new("::1", 6380)]);
+        assert_eq!((members, info.member_ids.len()), (vec![&Addr::new("::1", 6380)], 2));
     }
 
     #[test]

@@ -84,12 +84,12 @@ impl Sentinel {
             return;
         }
         // A node that is not in its list has a backup or has left: the list is that of another group.
-        if !n.info.members.iter().any(|(id, _)| n.node_id() == Some(*id)) {
+        let lists = |node: &DataNode| node.node_id().is_some_and(|id| n.info.member_ids.contains(&id));
+        if !lists(n) {
             return;
         }
         // A replica that an operator has given to another group lists the members of that one, which would win our election.
-        let lists_primary = n.info.members.iter().any(|(id, _)| g.primary().node_id() == Some(*id));
-        if !lists_primary && !takes_part(g, n, self.me) {
+        if !lists(g.primary()) && !takes_part(g, n, self.me) {
             return;
         }
         let members = n.info.members.clone();
