@@ -112,14 +112,19 @@ def test_replicas_have_the_same_data(lab):
                 assert_knows_repetitions(what, replica)
 
 
-def test_redis_gets_whole_streams_if_its_version_is_stated(lab):
+def test_redis_gets_whole_streams_if_it_reports_its_version_or_that_is_stated(lab):
     primary = lab.start(lab.tanist)
     link = write(lab, primary, lab.seed)
-    lab.replica(lab.redis, primary)
+    replica = lab.replica(lab.redis, primary)
+    assert_equal("a reported version", contents(replica.connect(), True), contents(link, True))
+    assert "repl-redis-version" not in primary.log()
+    # The primary cannot ask a replica that announces a closed port.
+    hidden = "replica-announce-port 1"
+    lab.replica(lab.redis, primary, hidden)
     assert "repl-redis-version" in primary.log()
     for version, channel in [("8.8", "yes"), ("8.8", "no"), ("8.6", "yes")]:
         link.ask("CONFIG", "SET", "repl-redis-version", version)
-        replica = lab.replica(lab.redis, primary, f"repl-rdb-channel {channel}")
+        replica = lab.replica(lab.redis, primary, hidden, f"repl-rdb-channel {channel}")
         assert_equal(version, *(contents(each, version == "8.8") for each in (replica.connect(), link)))
         replica.call("REPLICAOF", "NO", "ONE")
         assert_knows_repetitions(version, replica)

@@ -23,6 +23,7 @@ pub(crate) fn with_their_replica(ours: &Kind, theirs: &Kind) -> Result<()> {
         if named_port(&sentinels)? == first.addr.port() { (first, second) } else { (second, first) };
     ensure!(primary.request("INCR a")? == "2", "a write was lost");
     same_data(&primary, &guest)?;
+    primary.request("CONFIG SET quorum-commit-wait 0")?;
     other.process.kill();
     eventually("the majority is lost", || Ok(primary.call("INCR a")?.contains("NOQUORUM")))
 }
@@ -38,6 +39,7 @@ pub(crate) fn with_theirs_at_the_primarys_address(ours: &Kind, theirs: &Kind) ->
     eventually("the member has refused it", || {
         Ok(member.request("TANIST STATUS")?.contains("foreign-primary 1"))
     })?;
+    member.request("CONFIG SET replica-reads local")?;
     ensure!(member.request("GET a")? == "1", "the member has lost its data");
     Ok(())
 }
