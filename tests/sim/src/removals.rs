@@ -120,6 +120,7 @@ impl World {
     fn remove_and_change_password(&mut self) -> Result<(), Failure> {
         let ([a, b, c], sentinels) = ([0, 1, 2].map(HostId::node), [0, 1, 2].map(HostId::sentinel));
         self.order_line(c, "CONFIG SET replicate-users no");
+        self.run_for(ms(200))?;
         // The open connections stay logged in. The sentinels must fetch the new keys before their next poll.
         for node in [a, b] {
             self.order_line(node, "CONFIG SET masterauth former requirepass former");

@@ -280,7 +280,17 @@ impl World {
             let line = format!("TANIST RESTORE FROM {} {}", primary.address(), crate::world::NODE_PORT);
             replicas.into_iter().for_each(|replica| self.order_line(replica, &line));
         } else {
-            self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
+            let line = format!("SENTINEL FAILOVER {GROUP} ACCEPT-LOSS");
+            self.order_line(HostId::sentinel(0), &line);
+            // A sync that holds a node's replies until the sentinel reconnects cancels the command, and the log says so.
+            if self.plan.disk.slow_ppm > 0 {
+                match self.wait_until("the first attempt works", timeout, |w| w.has_recovered()) {
+                    Err(failure) if failure.what.starts_with("W10") => {
+                        self.order_line(HostId::sentinel(0), &line);
+                    }
+                    result => return result,
+                }
+            }
         }
         self.wait_until("the group has recovered with the operator's help", timeout, |w| w.has_recovered())
     }
