@@ -57,7 +57,8 @@ class Play:
 
     def __init__(self, seed, servers):
         self.rng = random.Random(seed)
-        self.history, self.apart = [], {}
+        # Tanist stores the user below in its snapshots.
+        self.history, self.apart = [], {"rdb_changes_since_last_save": 1}
         self.servers = servers
         for s in self.servers:
             for link in s.links:

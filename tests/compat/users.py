@@ -1,4 +1,6 @@
 """Random commands for users and their permissions."""
+import re
+
 from tests.lab.resp import content, text
 
 
@@ -10,6 +12,8 @@ def without_obsolete_rules(reply):
     if b"\r\nuser " not in reply:
         return reply
     rules = content(reply).replace(b" sanitize-payload ", b" ").replace(b" alldbs ", b" ")
+    # Neither server would load these patterns as Valkey lists them.
+    rules = re.sub(rb"([ (])~\* (?=[~%])", rb"\1%RW~* ", rules)
     return b"$%d\r\n%s\r\n" % (len(rules), rules)
 
 

@@ -266,12 +266,14 @@ impl Selector {
 
     /// The rules that turn [`Selector::none`] (without channels) into this selector.
     pub(crate) fn words(&self) -> Vec<Vec<u8>> {
-        let mut words = Vec::new();
-        let mut add = |list: Vec<u8>| words.extend(list.split(|&b| b == b' ').map(<[u8]>::to_vec));
         let (keys, channels) = (self.describe_keys(), self.describe_channels());
-        if !keys.is_empty() {
-            add(keys);
+        let mut words =
+            Vec::from_iter(keys.split(|&b| b == b' ').filter(|_| !keys.is_empty()).map(Vec::from));
+        // `%R~*` and `%W~*` merge into `~*`, after which a further pattern would be refused.
+        if let [first @ .., _] = &mut *words {
+            first.iter_mut().filter(|word| *word == b"~*").for_each(|word| *word = b"%RW~*".to_vec());
         }
+        let mut add = |list: Vec<u8>| words.extend(list.split(|&b| b == b' ').map(<[u8]>::to_vec));
         if !self.channels.is_all() {
             add(b"resetchannels".to_vec());
         }

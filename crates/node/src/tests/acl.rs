@@ -23,6 +23,13 @@ const NO_CHANNEL: &str = "-NOPERM No permissions to access a channel";
 const NO_DATABASE: &str = "-NOPERM No permissions to access database";
 
 #[test]
+fn merged_pattern_for_all_keys_is_listed_so_that_it_loads() {
+    let (mut w, admin, _) = world("%R~* %W~* ~k*");
+    let list = w.run(admin, "ACL LIST");
+    assert!(list.contains("user t on nopass %RW~* ~k* "), "{list}");
+}
+
+#[test]
 fn acl_list_and_getuser_show_normalized_rules() {
     let (mut w, c) = World::new().with_client();
     w.run(c, "ACL SETUSER t >a %R~r* %W~w* ~both %r~both &c db=3,1,3 +@read -get +client|id (+set ~x) (+get allkeys)");
