@@ -96,7 +96,8 @@ def test_doctor_hides_the_password_of_a_url(site):
 
 
 def test_only_given_requirements_are_verified(site):
-    (file := site.directory / "cache.conf").write_text("node a\nnode b\nnode c\nnode-directive maxmemory 1gb\nnode-directive maxmemory-policy allkeys-lru\n")
+    (file := site.directory / "cache.conf").write_text("node a\nnode b\nnode c\nnode-directive maxmemory 1gb\nnode-directive maxmemory-policy allkeys-lru\n"
+                                                      "node-directive repl-timeout 2\n")
     output = site.tanist("design", "--verify", file)
     assert "critical" not in output and "No requirements were given" in output
     findings = json.loads(site.tanist("design", "--verify", file, "--max-loss", 0, "--json", status=1))["findings"]

@@ -221,7 +221,7 @@ def end_quorum_commit(site):
     if site.is_tanist:
         site.nodes[0].order("CONFIG SET quorum-commit no")
         for node in site.nodes:
-            node.await_field("tanist_quorum_members", None)
+            wait("the end of quorum commit", lambda node=node: node.field("tanist_quorum_members") is None, TIMEOUT)
         site.everywhere("CONFIG REWRITE")
 
 
@@ -258,7 +258,8 @@ def last_resort_would_evict(site):
 @case("settings-differ", tanist=True)
 def only_the_primary_compresses_its_lists(site):
     site.everywhere("CONFIG SET maxmemory 8mb repl-backlog-size 1mb")
-    site.nodes[0].order("CONFIG SET replicate-settings no")
+    if site.is_tanist:
+        site.nodes[0].order("CONFIG SET replicate-settings no")
     site.nodes[0].order("CONFIG SET list-compress-depth 1")
     for _ in range(40):
         site.nodes[0].call("RPUSH", "list", *["v" * 3000] * 100)

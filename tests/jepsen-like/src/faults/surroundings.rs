@@ -32,8 +32,8 @@ sentinel announce-ip $name" ;;
 esac
 grep -q announce-ip "$file" || echo "$line" >> "$file"
 "#;
-/// Every second node runs the program `$0` instead of its own.
-const MIX: &str = r#"case $dir in */node-*[02468]) shift; set -- "$0" server "$@";; esac
+/// Every second node runs the program `$0` instead of its own, and replicates asynchronously as the others do.
+const MIX: &str = r#"case $dir in */node-*[02468]) shift; set -- "$0" server "$@" --quorum-commit no --replica-reads local;; esac
 "#;
 /// File in a member's directory with the difference between its clock and the real one.
 const CLOCK: &str = "clock";
