@@ -16,6 +16,8 @@ fi
 package=$(realpath "${1:?name the file of the package}")
 apt-get install --yes "$package"
 systemctl stop tanist-server
+# Remove the empty files of that first start, which a node with other settings would not load.
+find /var/lib/tanist -mindepth 1 -delete
 cd "$(dirname "$0")"
 "#;
 
