@@ -126,7 +126,7 @@ def test_full_disk_is_one_finding_on_the_tile_of_its_node(scene):
 
 
 def test_remote_group_hangs_and_sets_writes_aside(site, scene):
-    nodes, sentinels = site.group("appendonly yes")
+    nodes, sentinels = site.group("appendonly yes", "quorum-commit no")
     target = ["--sentinel", f"127.0.0.1:{sentinels[0].port}"]
     site.tanist("status", "--wait", str(TIMEOUT), *target)
     site.tanist("failover", *target)
