@@ -154,8 +154,8 @@ impl World {
         let user = (values.latest[1] > 0).then(|| format!("~key{}", values.latest[1]));
         let expected = (Some(POLICIES[values.latest[0]].to_owned()), user);
         for id in Vec::from_iter(self.nodes()) {
-            let found =
-                (self.node(id).and_then(|node| node.config().get("maxmemory-policy")), self.keys_of_user(id));
+            let policy = self.node(id).and_then(|node| node.config().get("maxmemory-policy"));
+            let found = (policy, self.keys_of_user(id)?);
             if found != expected {
                 return Err(Failure {
                     what: format!("W66: after the step {step}, {id} has {found:?} instead of {expected:?}"),
@@ -165,10 +165,15 @@ impl World {
         Ok(())
     }
 
-    fn keys_of_user(&mut self, id: HostId) -> Option<String> {
-        let users = self.observe(id, &[b"ACL", b"LIST"])?;
-        let line =
-            users.as_items()?.iter().filter_map(Value::as_str).find(|line| line.starts_with("user app "))?;
-        line.split(' ').find(|rule| rule.starts_with('~')).map(str::to_owned)
+    fn keys_of_user(&mut self, id: HostId) -> Result<Option<String>, Failure> {
+        let mut reply = None;
+        // A primary holds its replies during a sync.
+        self.wait_until("the node lists its users", ms(2_000), |w| {
+            reply = w.observe(id, &[b"ACL", b"LIST"]);
+            reply.is_some()
+        })?;
+        let mut lines = reply.iter().filter_map(Value::as_items).flatten().filter_map(Value::as_str);
+        let line = lines.find(|line| line.starts_with("user app "));
+        Ok(line.and_then(|line| line.split(' ').find(|rule| rule.starts_with('~'))).map(str::to_owned))
     }
 }

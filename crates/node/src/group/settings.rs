@@ -185,6 +185,23 @@ impl Node {
 
     /// Adds values that this primary has to the entry that is being built.
     pub(crate) fn log_settings(&mut self, values: Vec<(Subject, String)>, db: DbIndex) {
+        for argument in self.record_changes(values) {
+            self.log_settings_note(db, &argument);
+        }
+    }
+
+    /// Replaces the values of a backup by this node's own in the snapshots of a restore. The log is frozen while the replicas copy
+    /// those, and one of them may be elected before this node has logged anything.
+    pub(crate) fn replace_settings_of_backup(&mut self) {
+        let edited = self.group_settings.edited.iter().filter(|subject| subject.kind().is_on(&self.config));
+        let values = edited.filter_map(|subject| Some((subject.clone(), self.value_of(subject)?))).collect();
+        for argument in self.record_changes(values) {
+            self.group_settings.logged.apply_own(&argument);
+        }
+    }
+
+    /// Records these values as the latest changes. Returns the arguments of the notes that have them.
+    fn record_changes(&mut self, values: Vec<(Subject, String)>) -> Vec<Vec<u8>> {
         let mut changes = Vec::new();
         for (subject, value) in values {
             let logged = self.group_settings.logged.get(&subject).map(|change| change.serial);
@@ -193,9 +210,7 @@ impl Node {
             self.record_setting(&subject, Some(change.clone()));
             changes.push((subject, change));
         }
-        for argument in self.group_settings.logged.encode(changes) {
-            self.log_settings_note(db, &argument);
-        }
+        self.group_settings.logged.encode(changes).collect()
     }
 
     fn log_settings_note(&mut self, db: DbIndex, argument: &[u8]) {

@@ -83,6 +83,9 @@ impl Node {
             _ => SettingSource::Past,
         };
         self.take_loaded_settings(source, now, outs);
+        if matches!(start.role, Role::Restore) {
+            self.replace_settings_of_backup();
+        }
         self.repl.end_loading(&start, &self.log, &self.config);
         if !self.is_declared_primary() {
             self.repl.election.note_declaration(Declaration::Unused);
