@@ -144,7 +144,8 @@ def test_proxy_serves_through_a_switchover(site, monitor):
 
 @fires("NodeDown", "NoReplica", "NoMajority", "WritesRefused", "MemberMissing")
 def test_two_of_three_members_die(site, monitor):
-    nodes, _ = site.group(sentinels=1, quorum_commit=True)
+    # By default, the primary would close the connection instead of replying with an error.
+    nodes, _ = site.group("quorum-commit-wait 0", sentinels=1, quorum_commit=True)
     monitor.begin()
     crash(*nodes[1:])
     monitor.wait("the refusal", lambda: "tanist_quorum_reached:0" in nodes[0].call("INFO", "replication"))
