@@ -19,7 +19,12 @@ impl NodeProcess {
         encode_command(&mut buf, words);
         let mut decoder = Decoder::new();
         decoder.feed(&self.answer(now, self.observer.0, &buf));
-        decoder.next().ok()?
+        let reply = decoder.next().ok()?;
+        if reply.is_none() {
+            // No shell resumes this session, so the next call opens another one.
+            self.node.step(now, Input::Closed(self.observer), &mut Outputs::new());
+        }
+        reply
     }
 
     /// Opens a session without the network, for [`NodeProcess::answer`].
