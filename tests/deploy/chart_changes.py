@@ -217,7 +217,7 @@ class Changes:
         self.cluster.volumes(6)
         # Another version of the chart changes all pods.
         former = shutil.copytree(CHART, self.cluster.directory / "former")
-        (former / "values.yaml").write_text((CHART / "values.yaml").read_text().replace("  appendonly yes\n", "  appendonly yes\n  hz 20\n"))
+        (former / "values.yaml").write_text((CHART / "values.yaml").read_text().replace('commonConfiguration: ""', "commonConfiguration: hz 20"))
         self.helm("install", chart=former)
         self.settle()
         self.require_setting("hz", "20")
