@@ -17,7 +17,7 @@ fn check_plain<'a>(value: &'a [u8], subject: &str) -> Result<&'a [u8], String> {
     Err(format!("ERR {subject} cannot contain spaces, newlines or special characters."))
 }
 
-/// What `CLIENT SETINFO` sets.
+/// The attribute that `CLIENT SETINFO` sets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Library<'a> {
     /// `LIB-NAME`

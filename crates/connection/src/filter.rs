@@ -21,7 +21,7 @@ pub enum ClientKind {
     Primary,
 }
 
-/// What the filters compare of a session, named as in `CLIENT LIST`.
+/// The fields of a session that the filters compare, named as in `CLIENT LIST`.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct Described<'a> {

@@ -32,7 +32,7 @@ impl Search<'_> {
     pub(super) fn configured_after_sentinels(&mut self, basis: Basis) -> Result<Address, Option<Caveat>> {
         let primary = self.past.configured.as_ref().ok_or(None)?.address.clone();
         if self.present.was_elected {
-            // That address may belong to another group by now.
+            // The configured address may belong to another group by now.
             Err(Some(Caveat::OutdatedPrimary(primary)))
         } else if !self.present.is_watched || self.is_own_replica(&primary, false) == Some(true) {
             Err(Some(Caveat::PrimaryIsReplica(primary)))

@@ -1,4 +1,4 @@
-//! What a restarted node has stored, what it sees now, and what its peers answer.
+//! The inputs of the decision: the stored state of a restarted node, its present state, and the answers of its peers.
 
 use crate::start::Patience;
 use std::time::Duration;

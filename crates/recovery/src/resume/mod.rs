@@ -34,7 +34,7 @@ pub const GRACE: Duration = Duration::from_millis(500);
 /// Time in which Tanist sentinels replace a node that has moved.
 pub const REPLACEMENT_TIME: Duration = Duration::from_secs(60);
 
-/// What the node does next.
+/// The next action of a restarted node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
     /// It waits for more answers.
@@ -50,15 +50,15 @@ pub enum Verdict {
 /// The result of [`resume`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Decision {
-    /// What the node does next.
+    /// The next action.
     pub verdict: Verdict,
-    /// What an operator must know if the node resumes.
+    /// The messages for the log if the node resumes.
     pub caveats: Vec<Caveat>,
-    /// What the node records for the next call.
+    /// The facts that the node records for the next call.
     pub findings: Findings,
 }
 
-/// What one call of [`resume`] has found out besides its verdict.
+/// The results of one call of [`resume`] besides its verdict.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Findings {
     /// The processes to ask whether they are this one.

@@ -82,7 +82,7 @@ reasons! {
     }
 }
 
-/// What an operator must know about a node that resumes.
+/// A circumstance that a node logs when it resumes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Caveat {
     /// The configuration names this primary, but an election has followed.

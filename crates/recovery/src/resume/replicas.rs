@@ -1,4 +1,4 @@
-//! What the former replicas decide: one may have taken over, or have writes that this node has lost in its restart.
+//! The rules for former replicas: one may have taken over, or have writes that this node has lost in its restart.
 
 use super::{Answer, Basis, Caveat, Delay, GRACE, Lead, Peer, ReplicaReport, ReplicaRole, Search, Verdict};
 use tanist_protocol::Address;
@@ -67,8 +67,8 @@ impl<'a> Search<'a> {
             self.reports().filter(|(_, report)| report.restores).max_by_key(|(_, report)| order(report))?;
         let has_more = past.has_more(report, end);
 
-        // That replica decides by the same rules. With an earlier epoch than this node it may never become the primary, and
-        // without a timeout both would wait for each other.
+        // A restarted replica decides by the same rules. With an earlier epoch than this node it may never become the primary,
+        // and without a timeout both would wait for each other.
         if has_more
             && report.role == ReplicaRole::Recovering
             && report.epoch >= past.epoch

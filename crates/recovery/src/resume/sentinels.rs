@@ -1,4 +1,4 @@
-//! What the stored sentinels decide.
+//! The rules for the stored sentinels.
 //!
 //! Tanist sentinels connect to the node and assign its role, so it waits while a majority of them can do that. Those of Redis and
 //! Valkey only name the primary.
