@@ -1,6 +1,7 @@
 //! Creates users from the rules of `ACL SETUSER` and of `user` lines.
 
 use super::{AclContext, RuleError, User, Users, has_spaces, merged};
+use tanist_text::quoted;
 use tanist_types::Rng;
 
 impl Users {
@@ -84,9 +85,4 @@ pub fn random_password(bits: i64, rng: &mut Rng) -> Result<String, &'static str>
     let mut hex = data_encoding::HEXLOWER.encode(&bytes);
     hex.truncate(digits);
     Ok(hex)
-}
-
-/// A client's word as quoted in errors: like Valkey's C code, it ends at a NUL byte.
-fn quoted(word: &[u8]) -> String {
-    String::from_utf8_lossy(word.split(|&b| b == 0).next().unwrap_or_default()).into_owned()
 }

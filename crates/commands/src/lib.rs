@@ -48,6 +48,7 @@ pub use generic::keys::{KeyFilter, scan_options};
 pub use hash::replace_hash;
 pub use scan_cursor::slot_of_cursor;
 pub use sorted_set::parse_double;
+pub use tanist_text::quoted;
 
 use element_scan::reply_scan;
 pub(crate) use error::{Error, Outcome};
@@ -107,12 +108,6 @@ pub(crate) fn reply_element(reply: &mut Reply<'_>, element: Value<'_>) {
         Value::Int(n) => reply.bulk_int(n),
         Value::Str(bytes) => reply.bulk(bytes),
     }
-}
-
-/// Text of an argument for an error message; cut at a NUL byte, as in Redis.
-pub fn quoted(word: &[u8]) -> std::borrow::Cow<'_, str> {
-    let end = memchr::memchr(0, word).unwrap_or(word.len());
-    String::from_utf8_lossy(&word[..end])
 }
 
 /// Replies to `HELP` with pairs of syntax and description.

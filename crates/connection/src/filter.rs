@@ -1,7 +1,7 @@
 //! The filters of `CLIENT LIST` and `CLIENT KILL`. A session must match all of them, and `NOT-` negates one. If a filter is
 //! repeated, the last value counts, except for `ID`, which collects all ids.
 
-use crate::{SYNTAX, Words, lossy, lower};
+use crate::{Flags, SYNTAX, Words, lossy, lower};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub struct Described<'a> {
     pub name: &'a [u8],
     pub lib_name: &'a [u8],
     pub lib_version: &'a [u8],
-    pub flags: String,
+    pub flags: Flags,
     /// It has sent `CLIENT CAPA REDIRECT`.
     pub redirects: bool,
     pub db: u16,
@@ -186,7 +186,7 @@ impl<'a> Filter<'a> {
             Filter::Name(name) => session.name == name,
             Filter::LibName(name) => session.lib_name == name,
             Filter::LibVersion(version) => session.lib_version == version,
-            Filter::Flags(letters) => letters.iter().all(|letter| session.flags.as_bytes().contains(letter)),
+            Filter::Flags(letters) => letters.iter().all(|letter| session.flags.contains(*letter)),
             Filter::Capa => session.redirects,
             Filter::Db(db) => session.db == db,
             Filter::Age(seconds) => session.age.as_secs() >= seconds,
@@ -234,7 +234,7 @@ mod tests {
                 name: b"r",
                 lib_name: b"",
                 lib_version: b"8",
-                flags: "N".into(),
+                flags: Flags::default(),
                 redirects: false,
                 db: 0,
                 age: Duration::from_secs(7),

@@ -7,13 +7,16 @@
 
 pub mod client;
 mod filter;
+mod flags;
 pub mod login;
 pub mod subscriber;
 pub mod users;
 
 pub use filter::{ClientKind, Described, Filters};
+pub use flags::Flags;
 
-const SYNTAX: &str = "ERR syntax error";
+/// The reply to arguments that fit no form of a command.
+pub const SYNTAX: &str = "ERR syntax error";
 
 /// The arguments of a command.
 pub trait Words<'a>: Iterator<Item = &'a [u8]> {}

@@ -1,9 +1,10 @@
 //! The subcommands of `ACL` that change no user. Their `words` begin with the subcommand.
 
-use crate::{Words, lossy, lower};
+use crate::{Words, lower};
 use tanist_acl::{DEFAULT, Denials, Users, random_password};
 use tanist_resp::Reply;
 use tanist_resp::number::parse_i64;
+use tanist_text::quoted;
 use tanist_types::{Rng, UnixMs};
 
 const DEFAULT_LOG_ENTRIES: i64 = 10;
@@ -106,9 +107,4 @@ fn only_argument<'a>(mut words: impl Words<'a>) -> Result<Option<&'a [u8]>, Stri
 
 fn number(word: &[u8]) -> Result<i64, &'static str> {
     parse_i64(word).ok_or("ERR value is not an integer or out of range")
-}
-
-/// Returns a word up to its first zero byte, as Redis prints it.
-fn quoted(word: &[u8]) -> String {
-    lossy(word.split(|byte| *byte == 0).next().unwrap_or_default())
 }

@@ -10,3 +10,9 @@ pub mod long_double;
 pub mod lossless;
 pub mod plain;
 pub mod words;
+
+/// Returns a client's word for an error message. As in Redis, it ends at the first zero byte.
+#[must_use]
+pub fn quoted(word: &[u8]) -> std::borrow::Cow<'_, str> {
+    String::from_utf8_lossy(word.split(|byte| *byte == 0).next().unwrap_or_default())
+}

@@ -3,6 +3,7 @@
 use super::session::{Session, SessionKind};
 use super::tracking::{Mode, Tracking};
 use std::fmt::Write;
+use tanist_connection::Flags;
 use tanist_resp::{Args, Proto};
 use tanist_types::Mono;
 
@@ -34,28 +35,26 @@ pub(crate) fn redirection(tracking: Option<&Tracking>) -> i64 {
 }
 
 /// The flag letters of a session.
-pub(crate) fn flags(s: &Session) -> String {
+pub(crate) fn flags(s: &Session) -> Flags {
     let tracking = s.tracking.as_deref();
-    let marks = [
-        (s.monitor, 'O'),
-        (s.kind == SessionKind::Replica, 'S'),
-        (s.is_primary(), 'M'),
-        (s.is_subscribed(), 'P'),
-        (s.multi.is_some(), 'x'),
-        (s.is_blocked(), 'b'),
-        (tracking.is_some(), 't'),
-        (tracking.is_some_and(|t| t.broken), 'R'),
-        (tracking.is_some_and(|t| matches!(t.mode, Mode::Prefixes(_))), 'B'),
-        (s.watched_key_changed, 'd'),
-        (s.ending.is_some(), 'c'),
-        (s.peer.unix, 'U'),
-        (s.readonly, 'r'),
-        (s.no_evict, 'e'),
-        (s.no_touch, 'T'),
-        (s.import_source, 'I'),
-    ];
-    let text: String = marks.iter().filter(|(on, _)| *on).map(|(_, letter)| *letter).collect();
-    if text.is_empty() { "N".to_owned() } else { text }
+    Flags::of(&[
+        (s.monitor, b'O'),
+        (s.kind == SessionKind::Replica, b'S'),
+        (s.is_primary(), b'M'),
+        (s.is_subscribed(), b'P'),
+        (s.multi.is_some(), b'x'),
+        (s.is_blocked(), b'b'),
+        (tracking.is_some(), b't'),
+        (tracking.is_some_and(|t| t.broken), b'R'),
+        (tracking.is_some_and(|t| matches!(t.mode, Mode::Prefixes(_))), b'B'),
+        (s.watched_key_changed, b'd'),
+        (s.ending.is_some(), b'c'),
+        (s.peer.unix, b'U'),
+        (s.readonly, b'r'),
+        (s.no_evict, b'e'),
+        (s.no_touch, b'T'),
+        (s.import_source, b'I'),
+    ])
 }
 
 /// Describes a session in one line, without the line break.

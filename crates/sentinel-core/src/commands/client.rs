@@ -4,7 +4,7 @@ use super::{Call, Done, NOT_A_NUMBER, Outcome};
 use crate::clients::Session;
 use crate::{Sentinel, SessionId};
 use tanist_connection::client::{Library, check_name, on_or_off};
-use tanist_connection::{ClientKind, Described, Filters};
+use tanist_connection::{ClientKind, Described, Filters, Flags};
 use tanist_resp::{Proto, Reply};
 use tanist_types::Mono;
 
@@ -176,11 +176,8 @@ impl Sentinel {
     }
 }
 
-fn flags(s: &Session) -> &'static str {
-    [(s.subscriptions() > 0, "P"), (s.no_evict, "e"), (s.no_touch, "T")]
-        .into_iter()
-        .find_map(|(is_set, flag)| is_set.then_some(flag))
-        .unwrap_or("N")
+fn flags(s: &Session) -> Flags {
+    Flags::of(&[(s.subscriptions() > 0, b'P'), (s.no_evict, b'e'), (s.no_touch, b'T')])
 }
 
 fn described(s: &Session, now: Mono) -> Described<'_> {
@@ -193,7 +190,7 @@ fn described(s: &Session, now: Mono) -> Described<'_> {
         name: s.name.as_bytes(),
         lib_name: s.lib_name.as_bytes(),
         lib_version: s.lib_ver.as_bytes(),
-        flags: flags(s).to_owned(),
+        flags: flags(s),
         redirects: false,
         db: 0,
         age: now.since(s.since),

@@ -16,6 +16,7 @@ use crate::clients::acl::{check, object};
 use crate::{Level, Sentinel, SessionId};
 use table::{Spec, TABLE};
 pub(crate) use table::{full_name, rows};
+use tanist_connection::SYNTAX;
 use tanist_resp::Reply;
 
 /// When a command's reply is sent.
@@ -102,7 +103,6 @@ pub(crate) fn resolve(call: &Call<'_>) -> Result<Command, String> {
 }
 
 const NOT_A_NUMBER: &str = "ERR value is not an integer or out of range";
-const SYNTAX: &str = "ERR syntax error";
 
 impl Sentinel {
     /// Executes a command.
