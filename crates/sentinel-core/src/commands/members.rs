@@ -204,7 +204,7 @@ impl Sentinel {
         }
         // The last `INFO` of a node may be from before the removal, and would add the member again.
         for n in g.nodes.values_mut() {
-            n.info.members.retain(|(_, member)| !member.same(addr));
+            n.info.members.iter_mut().for_each(|(_, member)| _ = member.take_if(|at| at.same(addr)));
             n.info.replicas.retain(|replica| !replica.same(addr));
         }
         let peers = g.peers_at(addr);

@@ -58,10 +58,8 @@ pub(crate) struct NodeInfo {
     pub(crate) identity: Option<Identity>,
     /// The number of members of quorum commit.
     pub(crate) member_count: usize,
-    /// The members of quorum commit that have an address.
-    pub(crate) members: Vec<(NodeId, Addr)>,
-    /// The ids of all members. A primary lacks its own address until a sentinel has monitored it.
-    pub(crate) member_ids: Vec<NodeId>,
+    /// The members of quorum commit. A primary lacks its own address until a sentinel has monitored it.
+    pub(crate) members: Vec<(NodeId, Option<Addr>)>,
 }
 
 impl NodeInfo {
@@ -134,8 +132,15 @@ impl NodeInfo {
     fn add_member(&mut self, value: &str) {
         let Some(member) = Member::parse(value) else { return };
         let Ok(id) = member.id.parse() else { return };
-        self.member_ids.push(id);
-        self.members.extend(member.endpoint().map(|(host, port)| (id, Addr::new(host, port))));
+        self.members.push((id, member.endpoint().map(|(host, port)| Addr::new(host, port))));
+    }
+
+    pub(crate) fn lists_member(&self, id: NodeId) -> bool {
+        self.members.iter().any(|(member, _)| *member == id)
+    }
+
+    pub(crate) fn member_addresses(&self) -> impl Iterator<Item = &Addr> {
+        self.members.iter().filter_map(|(_, addr)| addr.as_ref())
     }
 
     /// Returns the replication offset to compare nodes by: processed by a replica, or produced by a primary.
@@ -193,8 +198,8 @@ mod tests {
         assert_eq!(info.priority, 7);
         assert!(info.run_id.is_some());
         assert_eq!(info.tanist_version, None);
-        let members: Vec<&Addr> = info.members.iter().map(|(_, addr)| addr).collect();
-        assert_eq!((members, info.member_ids.len()), (vec![&Addr::new("::1", 6380)], 2));
+        let members: Vec<&Addr> = info.member_addresses().collect();
+        assert_eq!((members, info.members.len()), (vec![&Addr::new("::1", 6380)], 2));
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl Sentinel {
             return;
         }
         // A node that is not in its list has a backup or has left: the list is that of another group.
-        let lists = |node: &DataNode| node.node_id().is_some_and(|id| n.info.member_ids.contains(&id));
+        let lists = |node: &DataNode| node.node_id().is_some_and(|id| n.info.lists_member(id));
         if !lists(n) {
             return;
         }
@@ -97,7 +97,8 @@ impl Sentinel {
             self.remove_former_members(g);
         }
         for (id, addr) in members {
-            if g.nodes.values().all(|n| n.node_id() != Some(id))
+            if let Some(addr) = addr
+                && g.nodes.values().all(|n| n.node_id() != Some(id))
                 && let Some(n) = self.discover(g, addr).and_then(|ix| g.nodes.get_mut(&ix))
             {
                 n.listed_as = (!is_current).then_some(id);
@@ -111,7 +112,7 @@ impl Sentinel {
         let Some(n) = g.nodes.get(&ix).filter(|n| n.ix != g.primary && n.info.link_up) else { return };
         let has_joined =
             |other: &Group| n.follows(other.primary()) && g.node_at(&other.primary().addr).is_none();
-        let is_member = g.primary().info.members.iter().any(|(_, addr)| n.is_at(addr));
+        let is_member = g.primary().info.member_addresses().any(|addr| n.is_at(addr));
         if g.history.rules_out(n.info.log_id)
             && !is_member
             && !g.is_busy()

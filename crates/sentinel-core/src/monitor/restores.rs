@@ -53,7 +53,7 @@ pub(crate) fn restore_of(g: &Group, n: &DataNode) -> Option<Restore> {
     if primary.poll.answered.is_none_or(|at| at < n.run_since.max(n.placement.role_since)) {
         return Some(Restore::Unchecked);
     }
-    let mut listed = primary.info.members.iter().map(|(_, addr)| addr).chain(&primary.info.replicas);
+    let mut listed = primary.info.member_addresses().chain(&primary.info.replicas);
     if listed.any(|addr| n.is_at(addr)) { valid } else { Some(Restore::Outside) }
 }
 

@@ -108,7 +108,7 @@ impl Group {
     /// Returns whether a node is the primary, or among its replicas or members.
     fn is_listed(&self, n: &DataNode) -> bool {
         let info = &self.primary().info;
-        let mut listed = info.replicas.iter().chain(info.members.iter().map(|(_, at)| at));
+        let mut listed = info.replicas.iter().chain(info.member_addresses());
         n.ix == self.primary || listed.any(|at| n.is_at(at))
     }
 
