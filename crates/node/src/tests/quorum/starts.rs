@@ -106,6 +106,30 @@ fn snapshot_does_not_bring_back_quorum_commit_after_its_end() {
 }
 
 #[test]
+fn old_snapshot_does_not_bring_its_list_of_members_back_into_the_state_file() {
+    let mut c = group(3);
+    let stored_version = |c: &Group| {
+        let stored =
+            crate::decode_state(c.members[1].states.last().expect("a state file")).expect("a good one");
+        stored.members().expect("a list").version()
+    };
+    assert_eq!(c.run(1, "SAVE"), "OK");
+    let (of_snapshot, third) = (stored_version(&c), c.field(2, "node-id"));
+    c.stop(2);
+    assert_eq!(c.run(0, &format!("TANIST FORGET {third}")), "OK");
+    wait(&mut c);
+    let latest = stored_version(&c);
+    assert!(latest > of_snapshot);
+
+    c.stop(1);
+    c.stop(0);
+    c.start(1, 2);
+    c.run(1, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    wait(&mut c);
+    assert_eq!((c.field(1, "promised-epoch"), stored_version(&c)), ("4".into(), latest));
+}
+
+#[test]
 fn single_member_restarts_with_its_files() {
     let mut c = group(1);
     ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
