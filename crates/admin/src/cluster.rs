@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use tanist_advice::Deployment;
 pub use tanist_advice::Survey;
 use tanist_advice::deployment::Node;
 pub(crate) use tanist_advice::survey::crowded_place;
@@ -12,7 +13,7 @@ use tanist_topology::{Endpoint, Kind};
 use tanist_types::SlotSet;
 
 use crate::environment::{self, Users};
-use crate::observe::{self, Depth, cluster_map, node_state, note_host_names};
+use crate::observe::{self, Depth, Observer, cluster_map, node_state, note_host_names};
 
 /// A running cluster.
 #[derive(Debug)]
@@ -93,6 +94,12 @@ impl Cluster {
     pub fn survey(&mut self) -> Result<Survey> {
         self.last = None;
         self.survey_same()
+    }
+
+    /// Asks the known nodes, and all others in their map.
+    pub fn observe(&self, depth: Depth) -> Result<Deployment> {
+        let start = Vec::from_iter(self.known.iter().map(|address| (Kind::Node, address.clone())));
+        Observer { node_account: self.account.clone(), ..Observer::default() }.observe(&start, depth)
     }
 
     /// Returns the map of the first known node that replies. Passes over a node that has got the address of one of the last

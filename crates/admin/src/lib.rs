@@ -35,3 +35,6 @@ pub mod target;
 const USUAL_INFO: &str = "run_id:r uptime_in_seconds:1 role:slave master_replid:a master_repl_offset:0 \
     connected_slaves:0 connected_clients:1 used_memory:9 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 \
     rdb_changes_since_last_save:0";
+
+/// Time limit of a reply that may wait for a commit, a disk or a fork.
+pub(crate) const REPLY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);

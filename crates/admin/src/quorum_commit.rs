@@ -12,12 +12,11 @@ use tanist_config::choice::{Choice, QuorumCommit};
 use tanist_protocol::{NodeRole, members_among};
 use tanist_topology::Endpoint;
 
+use crate::REPLY_TIMEOUT;
 use crate::founding::{self, Report};
 
 /// While a node has this setting, it refuses writes, because its group is not complete.
 pub(crate) const FORMING: &str = "quorum-commit-forming";
-/// Time limit of a reply, which may wait for a commit or a disk.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(20);
 
@@ -93,21 +92,27 @@ impl Executor<'_> {
             let (first, others) = Report::of_all(nodes, self.account)?;
             plan(wanted, &first, &others)
         };
-        self.repeat(observe_and_plan)?.iter().try_for_each(|step| self.repeat(|| self.attempt(step)))
+        let steps = self.repeat(|| Ok(()), observe_and_plan)?;
+        steps.iter().try_for_each(|step| self.repeat(|| Ok(()), || self.attempt(step)))
     }
 
     /// Makes one attempt at a step.
-    pub fn attempt(self, step: &Step) -> Result<()> {
+    fn attempt(self, step: &Step) -> Result<()> {
         let (Step::Set(address, _) | Step::AwaitMembers(address, _) | Step::Save(address, _)) = step;
         let mut node = self.account.reach(address).with_context(|| format!("cannot connect to {address}"))?;
         node.set_timeout(Some(REPLY_TIMEOUT))?;
         step.take(&mut node)
     }
 
-    /// Repeats `work` until it succeeds, or the limit has passed.
-    pub fn repeat<T>(self, mut work: impl FnMut() -> Result<T>) -> Result<T> {
+    /// Repeats `work` until it succeeds, the limit has passed, or `check_stopped` fails.
+    pub fn repeat<T>(
+        self,
+        mut check_stopped: impl FnMut() -> Result<()>,
+        mut work: impl FnMut() -> Result<T>,
+    ) -> Result<T> {
         let start = Instant::now();
         loop {
+            check_stopped()?;
             match work() {
                 Err(_) if start.elapsed() < self.limit => sleep(RETRY),
                 result => return result,

@@ -13,7 +13,7 @@ use tanist_client::{Account, Client, connect, sentinels};
 use tanist_config::choice::QuorumCommit;
 use tanist_topology::Endpoint;
 
-use crate::join::REPLY_TIMEOUT;
+use crate::REPLY_TIMEOUT;
 use crate::output::print_result;
 use crate::quorum_commit::{Executor, Wanted};
 use crate::target::Target;

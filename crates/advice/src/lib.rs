@@ -25,7 +25,7 @@ pub mod units;
 
 pub use capacity::{Capacity, Throughput};
 pub use deployment::Deployment;
-pub use faults::{Prediction, PrimaryFailure};
+pub use faults::{Kept, Prediction, PrimaryFailure, Promise};
 pub use invocation::{Invocation, for_shell};
 pub use outcome::{Downtime, Fault, Loss};
 pub use report::{Report, examine};

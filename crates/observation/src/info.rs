@@ -284,6 +284,13 @@ impl Info {
         !self.is_replica && !self.is_idle()
     }
 
+    /// Returns the rest of a sentence about a node that is loading its data.
+    #[must_use]
+    pub fn loading_text(&self) -> Option<String> {
+        let percent = self.loaded_percent.map(|percent| format!(" ({percent:.0} %)"));
+        self.is_loading.then(|| format!("is loading its data{}", percent.unwrap_or_default()))
+    }
+
     /// Whether it is a replica that is in sync with its primary.
     #[must_use]
     pub fn is_linked(&self) -> bool {

@@ -109,6 +109,12 @@ impl Process {
             .find_map(Option::as_deref)
     }
 
+    /// Returns the name and the version of that server, such as `valkey 9.1.0`.
+    #[must_use]
+    pub fn release(&self) -> String {
+        format!("{:?} {}", self.program(), self.version().unwrap_or_default()).to_lowercase()
+    }
+
     /// Whether it is this version of Tanist, and so has the same defaults.
     #[must_use]
     pub fn is_this_program(&self) -> bool {

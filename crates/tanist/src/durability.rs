@@ -8,8 +8,7 @@ use clap::{Args, ValueEnum};
 use tanist_admin::output;
 use tanist_local::clients::writers::Load;
 use tanist_local::drill::durability::{Outcome, Report};
-use tanist_local::drill::settings::ExtraDirectives;
-use tanist_local::drill::{Fault, Options, PHASES};
+use tanist_local::drill::{Experiment, Fault, PHASES};
 use tanist_local::group::temporary::abandon_on_stop;
 
 use crate::cli::at_least_one;
@@ -60,7 +59,7 @@ impl Durability {
         let bar = progress(faults.len(), "{percent:>3} %");
         let drill = |group: &GroupOptions, fault: Fault| {
             bar.set_message(format!("{}: starting a group", fault.name()));
-            let result = group.drill(&self.options(fault), &temporary_dir, &mut |phase| {
+            let result = group.drill(&self.experiment(fault), &temporary_dir, &mut |phase| {
                 bar.set_message(format!("{}: {}", fault.name(), PHASES[phase]));
                 bar.inc(1);
             });
@@ -73,18 +72,13 @@ impl Durability {
             ..Report::default()
         };
         for fault in faults {
-            let result = drill(&group, fault).map(|(run, version)| {
-                report.version = version;
-                run
-            });
-            report.outcomes.push(Outcome { fault, result });
+            report.outcomes.push(Outcome { fault, result: drill(&group, fault) });
         }
         if let Some((fault, missing)) = report.missing_directives()
             && start.elapsed() < MAX_TIME_BEFORE_TEST
         {
             bar.inc_length(PHASES.len() as u64);
-            let run = drill(&group.with_directives(missing), fault).ok();
-            report.with_missing = run.map(|(run, _)| run);
+            report.with_missing = drill(&group.with_directives(missing), fault).ok();
         }
         bar.finish_and_clear();
         output::print_report(self.json, || report.json(), || report.text())?;
@@ -98,23 +92,12 @@ impl Durability {
         names.iter().copied().filter(is_chosen).collect()
     }
 
-    fn options(&self, fault: Fault) -> Options {
-        Options {
-            fault,
-            load: Load {
-                writers: self.writers,
-                confirming: 2,
-                pipeline: 1,
-                rate: self.rate.filter(|rate| *rate > 0.0),
-            },
-            warm_up: Duration::from_secs(1),
-            down_for: fault.default_downtime(),
+    fn experiment(&self, fault: Fault) -> Experiment {
+        let rate = self.rate.filter(|rate| *rate > 0.0);
+        Experiment {
             patience: PATIENCE + Duration::from_millis(self.group.down_after()),
-            is_temporary: true,
-            uses_proxy: false,
             coordinated: self.coordinated,
-            extra_directives: ExtraDirectives::default(),
-            stop: Arc::default(),
+            ..Experiment::new(fault, Load { writers: self.writers, confirming: 2, pipeline: 1, rate })
         }
     }
 }

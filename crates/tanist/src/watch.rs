@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -12,15 +12,16 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use tanist_admin::cluster::{Cluster, Map};
+use tanist_admin::observe::Depth;
 use tanist_admin::output::{ms, print_report, print_stderr};
 use tanist_admin::target::{Fallback, Reached, TargetOptions};
 use tanist_admin::{duration, signals};
-use tanist_client::Account;
+use tanist_advice::Deployment;
+use tanist_advice::deployment::Node;
 use tanist_local::clients::checker::Tally;
 use tanist_local::clients::eviction;
-use tanist_local::clients::remote::{Clients, Findings};
-use tanist_local::clients::writers::{Load, WriterRecord};
-use tanist_local::drill::existing::Running as _;
+use tanist_local::clients::running::{Clients, Writes};
+use tanist_local::clients::writers::{Load, WriterRecord, longest_gap};
 
 use crate::cli::at_least_one;
 use crate::directories::Local;
@@ -91,15 +92,14 @@ impl Watch {
         let (all, max_time, is_cluster) =
             match self.target.find(Fallback::Only, &Local)?.with_default_user()?.connect()? {
                 Reached::Group(mut group) => {
-                    let nodes = group.state()?.nodes.into_iter().map(|node| node.address);
-                    let (load, max_time) = self.load(nodes, &group.node_account)?;
-                    (vec![(group.name.clone(), Clients::start(&mut group, load)?)], max_time, false)
+                    let (load, max_time) = self.load(&group.observe(Depth::State)?)?;
+                    let clients = Clients::of_group(&mut group, load)?.await_first_write(&stop)?;
+                    (vec![(group.name.clone(), clients)], max_time, false)
                 }
                 Reached::Cluster(mut cluster) => {
                     let map = cluster.survey()?.map;
-                    let nodes = map.nodes().iter().map(|node| &node.address);
-                    let (load, max_time) = self.load(nodes, &cluster.account)?;
-                    (start_in_shards(&cluster, &map, load)?, max_time, true)
+                    let (load, max_time) = self.load(&cluster.observe(Depth::State)?)?;
+                    (start_in_shards(&cluster, &map, load, &stop)?, max_time, true)
                 }
                 Reached::Node(address) => return Err(Reached::lone(&address)),
             };
@@ -115,14 +115,9 @@ impl Watch {
                 "ending early, because more keys could evict yours. To watch longer, lower --rate or --writers",
             );
         }
-        let durations: Vec<Duration> =
-            all.iter().map(|(_, clients)| clients.start_time().elapsed()).collect();
-        // All are finished before the first error is returned, so that their keys are deleted.
-        let reports: Vec<_> = all
-            .into_iter()
-            .zip(durations)
-            .map(|((name, clients), time)| Report::of(name, clients, time))
-            .collect();
+        let all = Vec::from_iter(all.into_iter().map(|(name, clients)| (name, clients.stop())));
+        // All are checked before the first error is returned, so that their keys are deleted.
+        let reports = Vec::from_iter(all.into_iter().map(|(name, writes)| Report::of(name, writes)));
         let reports = reports.into_iter().collect::<Result<Vec<_>>>()?;
         let json = || if is_cluster { json!({ "shards": reports }) } else { json!(reports[0]) };
         print_report(self.json, json, || reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
@@ -132,29 +127,32 @@ impl Watch {
         Ok(reports.iter().all(is_good) && !is_cut_short)
     }
 
-    /// Returns a load that evicts no key of these nodes, and the time for which that holds if it is limited.
-    fn load(
-        &self,
-        nodes: impl IntoIterator<Item: AsRef<str>>,
-        account: &Account,
-    ) -> Result<(Load, Option<Duration>)> {
+    /// Returns a load that evicts no key of any node, and the time for which that holds if it is limited.
+    fn load(&self, all: &Deployment) -> Result<(Load, Option<Duration>)> {
         let mut load =
             Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
-        let nodes = if self.accept_loss { Vec::new() } else { eviction::describe(nodes, account) };
+        let nodes = Vec::from_iter(all.nodes.iter().filter_map(Node::info).filter(|_| !self.accept_loss));
         let max_time = eviction::prevent(&mut load, self.limit.unwrap_or(MIN_OPEN_TIME), &nodes)?;
         Ok((load, max_time))
     }
 }
 
 /// Starts the clients of each shard. Returns them with its name.
-fn start_in_shards(cluster: &Cluster, map: &Map, load: Load) -> Result<Vec<(String, Clients)>> {
+fn start_in_shards(
+    cluster: &Cluster,
+    map: &Map,
+    load: Load,
+    stop: &AtomicBool,
+) -> Result<Vec<(String, Clients)>> {
     let mut all = Vec::new();
     ensure!(map.owners().next().is_some(), "no node of that cluster has slots");
     for primary in map.owners() {
-        match Clients::of_shard(cluster, map, primary, load) {
+        match Clients::of_shard(cluster, map, primary, load)
+            .and_then(|clients| clients.await_first_write(stop))
+        {
             Ok(clients) => all.push((primary.shard_name(), clients)),
             Err(error) => {
-                all.into_iter().for_each(|(_, clients)| _ = clients.finish());
+                all.into_iter().for_each(|(_, clients)| _ = clients.stop().delete());
                 return Err(error.context(primary.shard_name()));
             }
         }
@@ -163,11 +161,13 @@ fn start_in_shards(cluster: &Cluster, map: &Map, load: Load) -> Result<Vec<(Stri
 }
 
 impl Report {
-    /// Stops the clients, and checks their writes. `duration` is the time since their start.
-    fn of(group: String, clients: Clients, duration: Duration) -> Result<Report> {
-        let Findings { logs, tally, .. } = clients.finish()?;
-        let Tally { acked, lost, refused, unknown, wrong, refused_present, .. } = tally;
-        let (gap, gap_after) = longest_gap(&logs, duration);
+    /// Checks the writes, and deletes them.
+    fn of(group: String, writes: Writes) -> Result<Report> {
+        let (found, deleted) = (writes.read_back(), writes.delete());
+        let Tally { acked, lost, refused, unknown, wrong, refused_present, .. } = Tally::of(&found?.1);
+        deleted?;
+        let Writes { logs, duration, .. } = writes;
+        let gap = longest_gap(&logs, Duration::ZERO..duration);
         let primary = |(at, address)| Primary { address, after_ms: ms(at) };
         Ok(Report {
             group,
@@ -178,21 +178,12 @@ impl Report {
             unknown,
             wrong,
             refused_present,
-            gap_ms: ms(gap),
-            gap_after_ms: ms(gap_after),
+            gap_ms: ms(gap.length),
+            gap_after_ms: ms(gap.start),
             primaries: primaries(&logs).into_iter().map(primary).collect(),
             errors: logs.into_iter().flat_map(|log| log.errors).collect(),
         })
     }
-}
-
-/// Returns the longest time without an acknowledgement from the first one until `end`, and when it began.
-fn longest_gap(logs: &[WriterRecord], end: Duration) -> (Duration, Duration) {
-    let mut acks: Vec<Duration> =
-        logs.iter().flat_map(|log| log.acks.iter().copied()).filter(|at| *at <= end).collect();
-    acks.push(end);
-    acks.sort_unstable();
-    acks.windows(2).map(|pair| (pair[1] - pair[0], pair[0])).max().unwrap_or_default()
 }
 
 /// Returns the primaries in the order of their first writes.
@@ -228,27 +219,18 @@ impl Report {
 mod tests {
     use super::*;
 
-    fn log(acks: &[u64], first: &[(u64, &str)]) -> WriterRecord {
+    fn log(first: &[(u64, &str)]) -> WriterRecord {
         let ms = Duration::from_millis;
         WriterRecord {
-            acks: acks.iter().map(|at| ms(*at)).collect(),
             first_acks: first.iter().map(|(at, primary)| (ms(*at), primary.parse().unwrap())).collect(),
             ..WriterRecord::default()
         }
     }
 
     #[test]
-    fn gap_counts_until_the_end() {
-        let logs = [log(&[10, 30], &[]), log(&[20, 45], &[])];
-        let gap = |end| longest_gap(&logs, Duration::from_millis(end));
-        assert_eq!(gap(50), (Duration::from_millis(15), Duration::from_millis(30)));
-        assert_eq!(gap(99), (Duration::from_millis(54), Duration::from_millis(45)), "no write at the end");
-    }
-
-    #[test]
     fn primaries_are_listed_once_per_change() {
         let (a, b) = ("10.0.0.1:1", "10.0.0.2:1");
-        let logs = [log(&[], &[(1, a), (50, b), (90, a)]), log(&[], &[(2, a), (60, b)])];
+        let logs = [log(&[(1, a), (50, b), (90, a)]), log(&[(2, a), (60, b)])];
         let found: Vec<u128> = primaries(&logs).iter().map(|(at, _)| at.as_millis()).collect();
         assert_eq!(found, [1, 50, 90]);
     }

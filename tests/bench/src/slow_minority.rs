@@ -4,7 +4,6 @@
 //! alternate, so that changes of the machine's speed affect both.
 
 use std::net::SocketAddr;
-use std::process::{Child, Command};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -15,7 +14,7 @@ use rustix::process::Signal;
 use tanist_local::disk::{Disk, Fault};
 use tanist_local::group::temporary::{self, Throwaway};
 use tanist_local::group::{GroupSpec, Layout};
-use tanist_local::process::{Launcher, Program};
+use tanist_local::process::Program;
 use tanist_local::{ports, within};
 use tanist_topology::Topology;
 
@@ -48,15 +47,6 @@ pub(crate) struct SlowMinority {
 /// The disks of the nodes, which are the first members.
 #[derive(Clone, Debug)]
 struct Disks(Vec<Arc<Disk>>);
-
-impl Launcher for Disks {
-    fn launch(&self, member: usize, mut command: Command) -> std::io::Result<Child> {
-        match self.0.get(member) {
-            Some(disk) => disk.spawn(command),
-            None => command.spawn(),
-        }
-    }
-}
 
 impl Disks {
     fn set_slow(&self, node: usize, is_slow: bool) {
@@ -147,11 +137,8 @@ fn start(setting: &Setting, tanist: &Contender) -> Result<(Throwaway, Disks)> {
     let (server, sentinel) = (Program::Path(tanist.server.clone()), Program::Path(sentinel));
     let mut throwaway =
         Throwaway::create(&GroupSpec { server, sentinel, ..temporary::spec("bench", topology) }, false)?;
-    let layout = &throwaway.group.layout;
-    let disks =
-        Disks(layout.nodes().map(|node| Disk::of_member(layout, node, false)).collect::<Result<_, _>>()?);
+    let disks = Disks(throwaway.group.use_disks(3, false)?);
     (0..3).for_each(|node| disks.set_slow(node, false));
-    throwaway.group.launch_with(Box::new(disks.clone()));
     throwaway.start_members()?;
     Ok((throwaway, disks))
 }

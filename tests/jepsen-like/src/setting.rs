@@ -8,8 +8,9 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use histories::Loss;
 use tanist_admin::environment::read_topology;
+use tanist_admin::observe::Depth;
 use tanist_local::drill::settings::{ExtraDirectives, Settings};
-use tanist_local::group::{GroupSpec, Layout, temporary};
+use tanist_local::group::{GroupSpec, Layout, Watcher, temporary};
 use tanist_local::ports;
 use tanist_local::process::Program;
 use tanist_topology::{Directives, Network, Topology};
@@ -64,7 +65,8 @@ pub(crate) struct Setting {
 
 /// Returns the settings that decide which writes are kept, as the running nodes report them.
 pub(crate) fn active_settings(layout: &Layout) -> Vec<String> {
-    Settings::read(layout, &ExtraDirectives::default()).durability()
+    let view = Watcher::new(Duration::from_secs(2)).observe(layout, Depth::Settings);
+    Settings::of(&view.deployment, &ExtraDirectives::default()).durability()
 }
 
 /// Describes a run that belongs to no plan.

@@ -12,9 +12,10 @@ use tanist_topology::quorum_commit::SYNC_ALWAYS;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, yes_or_no};
 
 use super::login::Logins;
-use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
+use super::node::{LocalNode, binds_only_loopback};
 use super::settings::{Settings, stores_data};
 use super::{Join, this_host, unread};
+use crate::REPLY_TIMEOUT;
 use crate::cluster::address_of;
 use crate::environment::Group;
 use crate::observe::cluster_map;

@@ -31,7 +31,6 @@ use tanist_topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
 use self::login::{Login, Logins};
 use self::members::Members;
 use self::node::LocalNode;
-pub(crate) use self::node::REPLY_TIMEOUT;
 use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;

@@ -20,12 +20,11 @@ use super::login::{self, Login, Logins};
 use super::members::{self, Members};
 use super::settings::Settings;
 use super::warn;
+use crate::REPLY_TIMEOUT;
 use crate::observe::node_with_history;
 use crate::output::print_result;
 use crate::{host, local_node};
 
-/// Time limit of a reply; some wait for the disk.
-pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The first copy of the data may make no progress for this long.
 pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
 

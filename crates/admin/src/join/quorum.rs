@@ -11,8 +11,9 @@ use tanist_topology::{Endpoint, Topology};
 
 use super::login::Login;
 use super::members::Members;
-use super::node::{LocalNode, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
+use super::node::{LocalNode, SYNC_TIMEOUT, setting};
 use super::settings::Settings;
+use crate::REPLY_TIMEOUT;
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;

@@ -11,8 +11,9 @@ use tanist_topology::{Endpoint, Kind};
 
 use super::login::Logins;
 use super::members::{self, OtherSentinel};
-use super::node::{REPLY_TIMEOUT, require_tanist};
+use super::node::require_tanist;
 use super::{probe, warn};
+use crate::REPLY_TIMEOUT;
 use crate::host;
 use crate::output::print_result;
 use crate::sentinel_file::{Change, PATH, SentinelFile, port_directive};

@@ -8,7 +8,7 @@ use tanist_advice::{Deployment, Survey};
 use tanist_observation::{Absence, Cause, Listed, Map};
 use tanist_topology::Kind;
 
-use super::{Visit, Visits, member};
+use super::{Network, Visit, Visits, member};
 
 /// The address under which a process is kept, for each of its other ones.
 pub(super) struct Aliases(BTreeMap<String, String>);
@@ -35,13 +35,23 @@ impl Aliases {
 }
 
 /// Adds the members to a deployment. `map` is that of its cluster.
-pub(super) fn assemble(all: &mut Deployment, visits: Visits, aliases: &Aliases, map: Option<Map>) {
+pub(super) fn assemble(
+    all: &mut Deployment,
+    net: &dyn Network,
+    visits: Visits,
+    aliases: &Aliases,
+    map: Option<Map>,
+) {
     for (address, visit) in visits {
         match visit {
             Visit::Node(node) => {
                 all.connected_sentinels = all.connected_sentinels.max(node.state.connected_sentinels);
                 all.gaps.extend(node.gap());
-                all.nodes.push(node.into_node());
+                let (node, client) = node.into_parts();
+                all.nodes.push(node);
+                if let Some(client) = client {
+                    net.keep(&address, client);
+                }
             }
             Visit::Sentinel(mut sentinel) => {
                 sentinel.watch.primary = aliases.main(&sentinel.watch.primary);

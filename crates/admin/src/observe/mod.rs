@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use std::{io, thread};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use tanist_advice::Deployment;
 use tanist_advice::deployment::{Member, Node, Sentinel};
 use tanist_client::{Account, Client, connect, resolve, sentinels};
@@ -62,7 +62,17 @@ pub trait Network: Sync {
     fn connect(&self, address: &str) -> Result<Client>;
 
     /// Returns the minimum time for which the growth of a log is measured.
-    fn sample_time(&self) -> Duration;
+    fn sample_time(&self) -> Duration {
+        Duration::from_millis(500)
+    }
+
+    /// Takes over a connection that is logged in, for the next observation.
+    fn keep(&self, _address: &str, _client: Client) {}
+
+    /// Returns such a connection.
+    fn take_kept(&self, _address: &str) -> Option<Client> {
+        None
+    }
 }
 
 struct Tcp;
@@ -70,10 +80,6 @@ struct Tcp;
 impl Network for Tcp {
     fn connect(&self, address: &str) -> Result<Client> {
         connect(address, None)
-    }
-
-    fn sample_time(&self) -> Duration {
-        Duration::from_millis(500)
     }
 }
 
@@ -90,7 +96,7 @@ type Visits = BTreeMap<String, Visit>;
 /// Reads one node.
 pub fn node(account: &Account, address: &str, depth: Depth) -> Result<Node> {
     let client = account.connect(address)?;
-    Ok(NodeVisit::read(client, address, depth)?.into_node())
+    Ok(NodeVisit::read(client, address, depth)?.into_parts().0)
 }
 
 /// Converts the error of an attempt to read a member.
@@ -108,6 +114,22 @@ impl Observer {
 
     /// Like [`Observer::observe`], over this network.
     pub fn observe_over(
+        self,
+        net: &dyn Network,
+        start: &[(Kind, String)],
+        depth: Depth,
+    ) -> Result<Deployment> {
+        let (_, first) = start.first().context("there is no member to ask")?;
+        let all = self.gather(net, start, depth)?;
+        let failure = all.members().find(|member| member.name == *first).and_then(|one| one.failure.as_ref());
+        match failure.filter(|_| all.entry.is_none()) {
+            Some(why) => bail!("{first}: {}", explained(why)),
+            None => Ok(all),
+        }
+    }
+
+    /// Like [`Observer::observe_over`], but also succeeds if no member replies.
+    pub(crate) fn gather(
         mut self,
         net: &dyn Network,
         start: &[(Kind, String)],
@@ -159,19 +181,20 @@ impl Observer {
         };
         let unlisted: BTreeSet<String> = further.keys().cloned().collect();
         visits.extend(further);
-        let entry = first_reply(start, &visits)?;
-        let of_entry: BTreeSet<String> = visits[entry].listed().map(|(address, _)| address).collect();
+        let entry = start.iter().map(|(_, at)| at).find(|at| !matches!(visits[*at], Visit::Failed(..)));
+        let of_entry: BTreeSet<String> =
+            entry.into_iter().flat_map(|at| visits[at].listed()).map(|(address, _)| address).collect();
         let rank = |address: &String| {
             usize::from(!of_entry.contains(address))
                 + usize::from(!listed.contains(address))
                 + usize::from(unlisted.contains(address))
         };
         let aliases = Aliases::remove(&mut visits, rank);
-        all.entry = Some((entry.clone(), aliases.main(entry)));
+        all.entry = entry.map(|at| (at.clone(), aliases.main(at)));
         let users: BTreeSet<String> = visits.values().filter_map(Visit::user_on_nodes).collect();
         let mut nodes: Vec<&mut NodeVisit> = visits.values_mut().filter_map(Visit::as_node).collect();
         side_by_side(&mut nodes, |node| node.finish(&users, depth, net.sample_time()));
-        assemble(&mut all, visits, &aliases, map);
+        assemble(&mut all, net, visits, &aliases, map);
         Ok(all)
     }
 
@@ -189,30 +212,39 @@ impl Observer {
     }
 
     fn visit(&self, net: &dyn Network, kind: Kind, address: &str, depth: Depth) -> Visit {
-        let attempt = || {
+        let read = |client| self.read(net, client, kind, address, depth);
+        let log_in = || {
             let mut client = net.connect(address)?;
             match kind {
                 Kind::Node => self.node_account.log_in(&mut client)?,
                 Kind::Sentinel => _ = sentinels::log_in(&mut client, &self.sentinel_account)?,
             }
-            let is_sentinel = match client.process() {
-                // A user of the sentinels with few permissions may lack `INFO`.
-                Err(error) if kind == Kind::Sentinel && error.kind() == io::ErrorKind::PermissionDenied => {
-                    true
-                }
-                process => process?.is_sentinel,
-            };
-            Ok(match is_sentinel {
-                true => Visit::Sentinel(Box::new(sentinel::read(
-                    &mut client,
-                    address,
-                    self.name.as_deref(),
-                    depth,
-                )?)),
-                false => Visit::Node(Box::new(NodeVisit::read(client, address, depth)?)),
-            })
+            read(client)
         };
-        attempt().unwrap_or_else(|error| Visit::Failed(kind, absence(&error)))
+        // A connection from before a restart fails once.
+        let visit = net.take_kept(address).and_then(|client| read(client).ok()).map_or_else(log_in, Ok);
+        visit.unwrap_or_else(|error| Visit::Failed(kind, absence(&error)))
+    }
+
+    fn read(
+        &self,
+        net: &dyn Network,
+        mut client: Client,
+        kind: Kind,
+        address: &str,
+        depth: Depth,
+    ) -> Result<Visit> {
+        let is_sentinel = match client.process() {
+            // A user of the sentinels with few permissions may lack `INFO`.
+            Err(error) if kind == Kind::Sentinel && error.kind() == io::ErrorKind::PermissionDenied => true,
+            process => process?.is_sentinel,
+        };
+        if !is_sentinel {
+            return Ok(Visit::Node(Box::new(NodeVisit::read(client, address, depth)?)));
+        }
+        let sentinel = sentinel::read(&mut client, address, self.name.as_deref(), depth)?;
+        net.keep(address, client);
+        Ok(Visit::Sentinel(Box::new(sentinel)))
     }
 
     /// Returns the sentinels that announce themselves on the primary, with their names for the group, if more of them are
@@ -296,17 +328,6 @@ fn named(visits: &Visits, map: Option<&Map>, depth: Depth) -> BTreeMap<String, K
         }
     }
     all
-}
-
-/// Returns the first given member that has replied. Fails if there is none.
-fn first_reply<'s>(start: &'s [(Kind, String)], visits: &Visits) -> Result<&'s String> {
-    let failure =
-        |address: &String| if let Visit::Failed(_, why) = &visits[address] { Some(why) } else { None };
-    match start.iter().map(|(_, address)| (address, failure(address))).min_by_key(|(_, why)| why.is_some()) {
-        Some((address, None)) => Ok(address),
-        Some((address, Some(why))) => bail!("{address}: {}", explained(why)),
-        None => bail!("there is no member to ask"),
-    }
 }
 
 /// Returns the text of an absence, with the remedy for a missing password.

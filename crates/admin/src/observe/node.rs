@@ -184,6 +184,7 @@ impl NodeVisit {
         // Other servers have further directives, which no rule reads.
         reported.iter().flatten().for_each(|(name, value)| _ = set_as_shown(&mut config, name, value));
         self.node.config = Arc::new(config);
+        self.state.settings = reported.unwrap_or_default();
     }
 
     fn read_clock(&mut self) {
@@ -279,7 +280,8 @@ impl NodeVisit {
             .then(|| format!("Not available from {}: {}.{defaults}", member.name, parts.join(", ")))
     }
 
-    pub(super) fn into_node(self) -> Node {
-        Node { state: Some(self.state), ..self.node }
+    /// Returns the node, and the connection if it can be used again.
+    pub(super) fn into_parts(self) -> (Node, Option<Client>) {
+        (Node { state: Some(self.state), ..self.node }, (!self.is_broken).then_some(self.client))
     }
 }

@@ -57,6 +57,7 @@ pub(crate) fn sentinel_state(client: &mut Client, group: &Monitored) -> Result<S
     let entry = |member: &Listing, is_sentinel| Listed {
         name: member.address.to_string(),
         is_sentinel,
+        flags: member.flags.clone(),
         is_unusable: !member.is_usable(),
         refusal: member.refusal.clone(),
         unreached_at: member.is_only_heard().then(|| member.address.to_string()),

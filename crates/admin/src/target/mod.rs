@@ -18,13 +18,14 @@ use tanist_client::{Account, TlsOptions};
 use tanist_topology::Kind;
 
 use crate::environment::{self, Users};
-use crate::observe::{Depth, Observer};
+use crate::observe::{Depth, Network, Observer};
 use crate::suggest::Access;
 pub use connect::Reached;
 pub use group::Group;
 pub(crate) use member::Member;
 pub use origin::Fallback;
 use origin::Origin;
+use tanist_advice::deployment::Declared;
 use tanist_advice::{Deployment, Invocation, for_shell};
 
 /// The heading of the options that name a target.
@@ -275,9 +276,33 @@ impl Target {
 
     /// Asks the known members, and all others that they name.
     pub fn observe(&self, depth: Depth) -> Result<Deployment> {
-        let Target { node_account, sentinel_account, name, mut access, .. } = self.clone();
-        let all =
-            Observer { node_account, sentinel_account, name }.observe(&self.starting_points(), depth)?;
+        Ok(self.with_invocation(self.observer().observe(&self.starting_points(), depth)?))
+    }
+
+    /// Like [`Target::observe`], if the known members are all that it must have. They have these labels, and none needs to reply.
+    pub fn observe_declared(
+        &self,
+        net: &dyn Network,
+        labels: Vec<String>,
+        depth: Depth,
+    ) -> Result<Deployment> {
+        let all = self.observer().gather(net, &self.members, depth)?;
+        let declared = |((_, address), label): (&(Kind, String), String)| Declared {
+            name: all.name_at(address).to_owned(),
+            label,
+        };
+        let declared = self.members.iter().zip(labels).map(declared).collect();
+        Ok(self.with_invocation(Deployment { declared, ..all }))
+    }
+
+    fn observer(&self) -> Observer {
+        let Target { node_account, sentinel_account, name, .. } = self.clone();
+        Observer { node_account, sentinel_account, name }
+    }
+
+    /// Lets the commands in the fixes of a deployment use a sentinel that has replied.
+    fn with_invocation(&self, all: Deployment) -> Deployment {
+        let mut access = self.access.clone();
         let running = all
             .sentinels
             .iter()
@@ -286,6 +311,6 @@ impl Target {
         let given = all.entry.iter().filter(|(_, name)| running.clone().any(|other| other == name));
         access.sentinel =
             given.map(|(given, _)| given).chain(running.clone()).next().cloned().unwrap_or(access.sentinel);
-        Ok(Deployment { invocation: access.invocation(), ..all })
+        Deployment { invocation: access.invocation(), ..all }
     }
 }

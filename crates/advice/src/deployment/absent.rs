@@ -42,23 +42,27 @@ impl Deployment {
 
     /// Whether a member does not reply, and nothing shows that it runs.
     pub(crate) fn is_gone(&self, member: &Member) -> bool {
-        !member.is_up()
+        !member.has_answered()
             && !member.has_failed_by(Cause::Denied)
-            && !member.has_failed_by(Cause::LacksGroup)
-            && self.remedy_for_busy(&member.name).is_none()
+            && !self.is_busy_replica(&member.name)
             && !self.runs_unreached(member)
+    }
+
+    /// Whether a primary reports that the replica with this name is too busy to acknowledge.
+    fn is_busy_replica(&self, name: &str) -> bool {
+        let mut replicas = self.nodes.iter().filter_map(|node| node.info()).flat_map(|info| &info.replicas);
+        replicas.any(|replica| replica.is_busy && replica.address.to_string() == name)
     }
 
     /// Returns what to do about the node with this name, if it runs but is too busy to reply. It must be neither started nor
     /// removed.
     pub(crate) fn remedy_for_busy(&self, name: &str) -> Option<String> {
-        let mut replicas = self.nodes.iter().filter_map(|node| node.info()).flat_map(|info| &info.replicas);
         if self.node(name).is_some_and(|node| node.member.has_failed_by(Cause::Busy)) {
             Some(format!(
                 "{name} runs a script that has not ended. Send it `SCRIPT KILL` or `FUNCTION KILL`. If the script has written, \
                  only `SHUTDOWN NOSAVE` ends it; start the node again afterwards"
             ))
-        } else if replicas.any(|replica| replica.is_busy && replica.address.to_string() == name) {
+        } else if self.is_busy_replica(name) {
             Some(format!("Wait for {name}, which runs, but is too busy to reply"))
         } else {
             None

@@ -140,6 +140,15 @@ pub struct Watch {
     pub picks_by_majority: bool,
 }
 
+/// A member that was known before the observation.
+#[derive(Clone, Debug)]
+pub struct Declared {
+    /// Its [`Member::name`].
+    pub name: String,
+    /// What its users call it, such as `node-1`.
+    pub label: String,
+}
+
 /// A group, a cluster or a single node.
 #[derive(Clone, Debug, Default)]
 pub struct Deployment {
@@ -163,6 +172,8 @@ pub struct Deployment {
     pub foreign_sentinels: Vec<(String, String)>,
     /// The groups with another primary for which its own sentinels announce themselves on one of its nodes.
     pub other_groups: BTreeSet<String>,
+    /// The members that it must have, if a directory lists them.
+    pub declared: Vec<Declared>,
     /// The member that was asked first: its address as it was given, and its name.
     pub entry: Option<(String, String)>,
     /// The name of the member that has replied at each address other than its name.
@@ -251,6 +262,12 @@ impl Member {
     #[must_use]
     pub fn has_failed_by(&self, cause: Cause) -> bool {
         self.failure.as_ref().is_some_and(|absence| absence.cause == cause)
+    }
+
+    /// Whether it has replied, if only that it is busy or lacks the group.
+    #[must_use]
+    pub fn has_answered(&self) -> bool {
+        self.is_up() || self.has_failed_by(Cause::Busy) || self.has_failed_by(Cause::LacksGroup)
     }
 
     pub(crate) fn is_tanist(&self) -> bool {
@@ -512,6 +529,18 @@ impl Deployment {
     #[must_use]
     pub fn node(&self, name: &str) -> Option<&Node> {
         self.nodes.iter().chain(&self.spare_nodes).find(|node| node.member.name == name)
+    }
+
+    /// Returns the sentinel with this name.
+    #[must_use]
+    pub fn sentinel(&self, name: &str) -> Option<&Sentinel> {
+        self.sentinels.iter().find(|sentinel| sentinel.member.name == name)
+    }
+
+    /// Returns the name of the member that has replied at an address, or else that address.
+    #[must_use]
+    pub fn name_at<'a>(&'a self, address: &'a str) -> &'a str {
+        self.aliases.get(address).map_or(address, String::as_str)
     }
 
     /// Gives all members on a host the first zone that one of them names.

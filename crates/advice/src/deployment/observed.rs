@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tanist_config::Loaded;
-use tanist_observation::{ClusterState, Info, Monitored, SentinelInfo};
+use tanist_observation::{ClusterState, Fields, Info, Monitored, SentinelInfo};
 use tanist_protocol::{GroupMatch, NodeRole, NodeStatus, SyncRefusal};
 use tanist_topology::Endpoint;
 
@@ -18,6 +18,8 @@ pub struct NodeState {
     pub info: Info,
     /// Its reply to `TANIST STATUS`, which Redis and Valkey lack.
     pub status: Option<NodeStatus>,
+    /// Its reply to `CONFIG GET`, which also shows the directives that only its own server has.
+    pub settings: Fields,
     /// Whether it needs no password.
     pub is_open: bool,
     /// The number of sentinels that are connected to it.
@@ -143,6 +145,8 @@ pub struct Listed {
     pub name: String,
     /// Whether it is another sentinel.
     pub is_sentinel: bool,
+    /// Its flags, such as `s_down,slave`.
+    pub flags: String,
     /// Whether it has one of the flags `s_down` and `disconnected`.
     pub is_unusable: bool,
     /// The error with which it has rejected a login or a command of the sentinel.

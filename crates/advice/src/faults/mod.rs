@@ -5,6 +5,7 @@
 mod election;
 mod failure;
 mod files;
+mod promise;
 mod scene;
 mod start;
 
@@ -19,6 +20,7 @@ use crate::outcome::{Downtime, Fault, Loss};
 use election::Voters;
 pub use failure::PrimaryFailure;
 pub(crate) use files::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
+pub use promise::{Kept, Promise};
 use scene::Scene;
 pub(crate) use start::conflict_with_files;
 

@@ -1,9 +1,9 @@
-//! Whether the members of a group agree on its primary, as the sentinel that was asked lists them.
+//! Whether the members of a group agree on its primary, as the sentinel that was asked lists them, or as they are declared.
 
 use tanist_observation::{Cause, Info};
 use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
 
-use super::Disagreement;
+use super::{Disagreement, declared};
 use crate::deployment::{Deployment, Node, Sentinel, SentinelState};
 use crate::rules::{Lack, Links};
 
@@ -11,6 +11,12 @@ use crate::rules::{Lack, Links};
 #[must_use]
 pub fn group_status(deployment: &Deployment) -> GroupStatus {
     judge(deployment).0
+}
+
+/// Returns the state of a running group, or of each shard of a cluster.
+#[must_use]
+pub fn groups(deployment: &Deployment) -> Vec<GroupStatus> {
+    deployment.survey.as_ref().map_or_else(|| vec![group_status(deployment)], |survey| survey.shards())
 }
 
 impl Deployment {
@@ -33,15 +39,32 @@ impl Deployment {
         state.listed.iter().filter_map(|listed| self.node(&listed.name)).collect()
     }
 
-    /// Returns that sentinel and those that it lists, with their addresses.
-    fn listed_sentinels(&self) -> Vec<(&str, &Sentinel)> {
+    /// Returns the nodes that must agree, the primary first.
+    #[must_use]
+    pub fn expected_nodes(&self) -> Vec<&Node> {
+        let mut nodes = self.listed_nodes();
+        if !self.declared.is_empty() {
+            nodes.truncate(1);
+            let primary = nodes.first().map(|node| &node.member.name);
+            nodes.extend(self.declared_nodes().filter(|node| Some(&node.member.name) != primary));
+        }
+        nodes
+    }
+
+    /// Returns the sentinels that must agree, with their addresses: the declared ones, or else the one that was asked and those
+    /// that it lists.
+    #[must_use]
+    pub fn expected_sentinels(&self) -> Vec<(&str, &Sentinel)> {
+        if !self.declared.is_empty() {
+            return self.declared_sentinels().map(|sentinel| (&*sentinel.member.name, sentinel)).collect();
+        }
         let Some((asked, state)) = self.asked_sentinel() else {
             return self.sentinels.iter().map(|sentinel| (&*sentinel.member.name, sentinel)).collect();
         };
         let given =
             self.entry.as_ref().filter(|(_, name)| *name == asked.member.name).map(|(given, _)| given);
-        let find = |name: &String| self.sentinels.iter().find(|sentinel| sentinel.member.name == *name);
-        let others = state.listed.iter().filter_map(|listed| Some((&*listed.name, find(&listed.name)?)));
+        let others =
+            state.listed.iter().filter_map(|listed| Some((&*listed.name, self.sentinel(&listed.name)?)));
         [(&**given.unwrap_or(&asked.member.name), asked)].into_iter().chain(others).collect()
     }
 }
@@ -55,8 +78,11 @@ fn note(node: &Node, nodes: &[&Node]) -> Option<String> {
             .as_ref()
             .map(|why| format!("cannot connect to {}: {why}", node.member.name));
     };
-    if std::ptr::eq(node, nodes[0]) {
-        return info.is_replica.then(|| "it is a replica".to_owned());
+    if let Some(loading) = info.loading_text() {
+        return Some(format!("it {loading}"));
+    } else if std::ptr::eq(node, nodes[0]) {
+        let role = if info.is_idle() { "it has no role" } else { "it is a replica" };
+        return (!info.is_primary()).then(|| role.to_owned());
     }
     let upstream = node.follows.as_deref().unwrap_or_default();
     Some(if !info.is_replica {
@@ -83,7 +109,7 @@ fn view(sentinel: &Sentinel) -> String {
 }
 
 pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreement>) {
-    let (nodes, sentinels) = (deployment.listed_nodes(), deployment.listed_sentinels());
+    let (nodes, sentinels) = (deployment.expected_nodes(), deployment.expected_sentinels());
     let (primary, info) =
         (nodes.first().map(|node| &node.member.name), nodes.first().and_then(|node| node.info()));
     let of_node = |(index, node): (usize, &&Node)| {
@@ -99,7 +125,7 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
     };
     let of_sentinel = |(address, sentinel): &(&str, &Sentinel)| SentinelStatus {
         address: (*address).to_owned(),
-        is_up: sentinel.member.is_up() || sentinel.member.has_failed_by(Cause::LacksGroup),
+        is_up: sentinel.member.has_answered(),
         view: view(sentinel),
     };
     let mut status = GroupStatus {
@@ -111,6 +137,11 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
         sentinels: sentinels.iter().map(of_sentinel).collect(),
         ..GroupStatus::default()
     };
+    if let Some(text) = declared::absence(deployment) {
+        status.trouble.clone_from(&text);
+        return (status, Some(Disagreement::new(text)));
+    }
+
     let named = |sentinel: &Sentinel| sentinel.state.as_ref()?.named.clone();
     let dissenter = sentinels.iter().find(|(_, sentinel)| named(sentinel).as_ref() != primary);
     let mut remedy =
@@ -129,16 +160,12 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
         {
             links.follows_from.push(Lack::Member(node.address.clone()));
         }
-        let is_busy =
-            deployment.node(&node.address).is_some_and(|node| node.member.has_failed_by(Cause::Busy));
-        let fault = if node.is_up {
-            &node.note
-        } else if is_busy {
-            "it replies BUSY"
-        } else {
-            "no reply"
+        let fault = match deployment.node(&node.address).and_then(|node| node.member.failure.as_ref()) {
+            None => &node.note,
+            Some(why) if why.cause == Cause::Busy => "it replies BUSY",
+            Some(_) => "no reply",
         };
-        format!("{}: {fault}", node.address)
+        format!("{}: {fault}", deployment.label(&node.address))
     } else if let Some((address, sentinel)) = dissenter {
         if named(sentinel).is_none() {
             remedy = format!(
@@ -146,7 +173,12 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
                 deployment.invocation.suggest_local("join HOST...")
             );
         }
-        format!("the sentinel {address} {}", view(sentinel))
+        match deployment.label(address) {
+            label if label == *address => format!("the sentinel {address} {}", view(sentinel)),
+            label => format!("{label} {}", view(sentinel)),
+        }
+    } else if let Some(text) = nodes.first().and_then(|primary| declared::ignorance(deployment, primary)) {
+        text
     } else {
         return (status, None);
     };

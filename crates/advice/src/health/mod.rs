@@ -4,6 +4,7 @@
 //! follows from another is a part of that sentence.
 
 mod agreement;
+mod declared;
 #[cfg(test)]
 mod tests;
 
@@ -16,7 +17,7 @@ use crate::case::Case;
 use crate::deployment::{Node, NodeState};
 use crate::rules::{Effect, Finding, Lack, Links, Rule, causes};
 use crate::{Capacity, Deployment, Requirements, Survey};
-pub use agreement::group_status;
+pub use agreement::{group_status, groups};
 
 const UNREACHED: &str = "is unreachable at its announced address, although it runs";
 const SET_ADDRESS: &str =
@@ -92,7 +93,9 @@ impl Disagreement {
     #[must_use]
     pub fn of(deployment: &Deployment) -> Option<Disagreement> {
         match &deployment.survey {
-            Some(survey) => survey.disagreement().map(|text| Disagreement::of_cluster(survey, text)),
+            Some(survey) => declared::absence(deployment)
+                .map(Disagreement::new)
+                .or_else(|| survey.disagreement().map(|text| Disagreement::of_cluster(survey, text))),
             None => agreement::judge(deployment).1,
         }
     }
@@ -138,7 +141,7 @@ impl Health {
             }
             false => Line { fact: first.text, fix: first.remedy, links: first.links },
         }));
-        let is_sentinel = |name: &String| deployment.sentinels.iter().any(|one| one.member.name == *name);
+        let is_sentinel = |name: &String| deployment.sentinel(name).is_some();
         for (effect, finding) in findings {
             let fact = finding.clause(is_sentinel);
             match effect {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tanist_observation::{Absence, Cause, Database, Info, Monitored, QuorumMember, SentinelInfo};
+use tanist_observation::{Absence, Cause, Database, Info, Monitored, QuorumMember, Replica, SentinelInfo};
 use tanist_protocol::report::QuorumStatus;
 use tanist_protocol::{DiskCondition, LinkState, NodeRole, NodeStatus, Readiness, Standing};
 use tanist_resp::Value;
@@ -12,7 +12,7 @@ use tanist_types::{Epoch, LogEnd, LogPos};
 use super::*;
 use crate::Invocation;
 use crate::deployment::{
-    Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, SyncProblem, WriteRefusal,
+    Declared, Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, SyncProblem, WriteRefusal,
 };
 use crate::rules::Severity;
 
@@ -42,6 +42,14 @@ fn group(hosts: &[u8]) -> Deployment {
         let entry = |(other, port)| Listed {
             name: member(other, port).name,
             is_sentinel: port > 6379,
+            flags: if port > 6379 {
+                "sentinel"
+            } else if other == 0 {
+                "master"
+            } else {
+                "slave"
+            }
+            .to_owned(),
             ..Listed::default()
         };
         let peers = (0..hosts.len()).filter(|other| *other != index).map(|other| (other, 26379));
@@ -283,7 +291,7 @@ fn each_lack_is_named_with_its_remedy() {
             |g| {
                 let (name, unreached_at) = ("10.0.0.3:26379".into(), Some("127.0.0.1:26379".into()));
                 view(g, 2).listed[3] =
-                    Listed { name, is_sentinel: true, is_unusable: true, unreached_at, refusal: None };
+                    Listed { name, is_sentinel: true, is_unusable: true, unreached_at, ..Listed::default() };
             },
         ),
         ("including 1 former id, and reaches 3, so no failover is possible after the next failure", |g| {
@@ -748,6 +756,68 @@ fn first_member_that_differs_is_the_disagreement() {
         assert_eq!(group_status(&all).trouble, expected);
         let found = Health::of(&all, Disagreement::of(&all)).missing;
         assert!(found.len() == 1 && found[0].starts_with(expected) && found[0].contains(remedy), "{found:?}");
+    }
+}
+
+/// Returns a group of three whose members are declared as `node-1` to `sentinel-3`.
+fn declared_group() -> Deployment {
+    let mut all = group(&[1, 2, 3]);
+    let labels =
+        ["node", "sentinel"].into_iter().flat_map(|kind| (1..=3).map(move |n| format!("{kind}-{n}")));
+    all.declared = all
+        .members()
+        .zip(labels)
+        .map(|(member, label)| Declared { name: member.name.clone(), label })
+        .collect();
+    let replica = |host| Replica {
+        address: Endpoint::new(host, 6379),
+        is_online: true,
+        offset: None,
+        lag_seconds: None,
+        is_busy: false,
+    };
+    info(&mut all, 0).replicas = vec![replica("10.0.0.2"), replica("10.0.0.3")];
+    all
+}
+
+#[test]
+fn declared_members_must_run_and_know_each_other() {
+    type Change = fn(&mut Deployment);
+    let cases: [(&str, Change); 15] = [
+        ("", |_| {}),
+        ("node-2 does not answer, nor node-3", |g| (1..3).for_each(|index| stop(g, index))),
+        ("node-2 is loading its data (42 %)", |g| {
+            (info(g, 1).is_loading, info(g, 1).loaded_percent) = (true, Some(41.7));
+            stop(g, 2);
+        }),
+        ("node-2 refuses this command: NOAUTH", |g| {
+            stop(g, 1);
+            g.nodes[1].member.failure = Some(Absence::new(Cause::Denied, "NOAUTH"));
+        }),
+        ("node-2: it replies BUSY", |g| {
+            stop(g, 1);
+            g.nodes[1].member.failure = Some(Absence::new(Cause::Busy, "BUSY"));
+        }),
+        ("node-1: it has no role", |g| info(g, 0).tanist_role = Some(NodeRole::Idle)),
+        ("node-3: no connection to its primary", |g| info(g, 2).link = Some(LinkState::Down)),
+        ("sentinel-2 names no primary", |g| view(g, 1).named = None),
+        ("1 of 2 replicas online", |g| info(g, 0).replicas[0].is_online = false),
+        ("sentinel-3 has another configuration epoch", |g| view(g, 2).group.epoch = 5),
+        ("sentinel-1 does not know node-3 yet", |g| drop(view(g, 0).listed.remove(2))),
+        ("sentinel-1 does not know sentinel-3 yet", |g| drop(view(g, 0).listed.pop())),
+        ("sentinel-2 sees node-2 as s_down,slave", |g| view(g, 1).listed[1].flags = "s_down,slave".into()),
+        // After a failover, sentinels show for seconds what others last reported about the former primary.
+        ("", |g| view(g, 0).listed[3].flags = "sentinel,master_down".into()),
+        // A replica that a user has attached and stopped does not keep `tanist up` waiting.
+        ("", |g| {
+            g.declared.remove(2);
+            stop(g, 2);
+        }),
+    ];
+    for (expected, change) in cases {
+        let mut all = declared_group();
+        change(&mut all);
+        assert_eq!(Disagreement::of(&all).map(|found| found.text).unwrap_or_default(), expected);
     }
 }
 

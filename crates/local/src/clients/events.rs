@@ -12,9 +12,8 @@ use std::time::{Duration, Instant, SystemTime};
 use tanist_client::{Client, Value, items, text};
 use tanist_topology::Kind;
 
-use super::finder::Finder;
+use super::finder::{Finder, parse_addr};
 use super::slots;
-use crate::group::view::parse_addr;
 use crate::group::{Layout, Member};
 use crate::{Stop, Workers};
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use tanist_admin::output::print_stderr;
-use tanist_client::Account;
 use tanist_observation::Info;
 
 use super::writers::Load;
@@ -18,16 +17,11 @@ const MIN_RATE: f64 = 10.0;
 /// No client reaches this many round trips per second.
 const MAX_RATE: f64 = 100_000.0;
 
-/// Returns the reports of the nodes that reply at these addresses.
-pub fn describe(addresses: impl IntoIterator<Item: AsRef<str>>, account: &Account) -> Vec<Info> {
-    addresses.into_iter().filter_map(|at| account.connect(at.as_ref()).ok()?.describe().ok()).collect()
-}
-
 /// Lowers the rate of the clients, so that the keys that they write in `time` fit below the `maxmemory` of all these nodes.
 /// Fails if that leaves too few writes. Returns how long they may write then; `None` if no node evicts keys.
-pub fn prevent(load: &mut Load, time: Duration, nodes: &[Info]) -> Result<Option<Duration>> {
+pub fn prevent(load: &mut Load, time: Duration, nodes: &[&Info]) -> Result<Option<Duration>> {
     let evicts =
-        |node: &&Info| node.max_memory > 0 && node.eviction_policy != "noeviction" && node.has_data();
+        |node: &&&Info| node.max_memory > 0 && node.eviction_policy != "noeviction" && node.has_data();
     let free = nodes.iter().filter(evicts).map(|node| node.max_memory.saturating_sub(node.used_memory)).min();
     let Some(free) = free else { return Ok(None) };
     let writes = free as f64 / BYTES_PER_WRITE / load.writers as f64;
@@ -63,7 +57,7 @@ mod tests {
         node.databases.insert(0, Database { keys: 1, ..Database::default() });
         let plan = |seconds, node: &Info| {
             let mut load = Load { writers: 4, confirming: 0, pipeline: 1, rate: Some(100.0) };
-            let time = prevent(&mut load, Duration::from_secs(seconds), std::slice::from_ref(node));
+            let time = prevent(&mut load, Duration::from_secs(seconds), &[node]);
             time.ok().map(|time| (load.rate, time.map(|time| time.as_secs())))
         };
         assert_eq!(plan(600, &node), Some((Some(100.0), Some(980))));

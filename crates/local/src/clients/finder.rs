@@ -6,15 +6,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tanist_client::Client;
+use tanist_client::{Client, sentinels};
 use tanist_topology::Kind;
 
 use super::slots;
-use crate::group::view::addr;
 use crate::group::{DRILLED_SLOT, Layout, Member};
 use crate::links::Site;
 
@@ -78,6 +77,11 @@ impl Finder {
         (&self.sentinels, self.password.as_deref(), self.key.as_deref())
     }
 
+    /// Returns the number of those.
+    pub(crate) fn source_count(&self) -> usize {
+        self.sentinels.len()
+    }
+
     /// Leads the clients to this proxy.
     pub fn through(self, proxy: SocketAddr) -> Finder {
         Finder { proxy: Some(proxy), ..self }
@@ -135,7 +139,12 @@ impl Finder {
         let mut client = self.connect(sentinel, Duration::from_millis(250), self.password.as_deref()).ok()?;
         match &self.key {
             Some(key) => slots::owner(&mut client, sentinel, key).ok()?,
-            None => addr(&client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name]).ok()?),
+            None => {
+                let named = sentinels::named(
+                    &client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name]).ok()?,
+                )?;
+                parse_addr(&named.host, &named.port.to_string())
+            }
         }
     }
 
@@ -154,6 +163,18 @@ impl Finder {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Parses an address that a member reports. Groups can be configured to report host names.
+pub(super) fn parse_addr(host: &str, port: &str) -> Option<SocketAddr> {
+    let port = port.parse().ok()?;
+    let address = match host.parse::<IpAddr>() {
+        Ok(ip) => return Some(SocketAddr::new(ip, port)),
+        Err(_) if host == "localhost" => SocketAddr::new([127, 0, 0, 1].into(), port),
+        Err(_) => tanist_runtime::connect::blocking::lookup(host, port).ok()?[0],
+    };
+    tanist_runtime::tls::note_host_name(address.ip(), host);
+    Some(address)
 }
 
 impl Drop for Registration<'_> {

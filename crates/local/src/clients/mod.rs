@@ -6,6 +6,6 @@ pub mod eviction;
 pub mod finder;
 pub(crate) mod loss;
 pub(crate) mod refusals;
-pub mod remote;
+pub mod running;
 pub mod slots;
 pub mod writers;

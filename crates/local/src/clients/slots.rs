@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use tanist_client::{Client, Value};
 use tanist_types::HashSlot;
 
-use crate::group::view::parse_addr;
+use super::finder::parse_addr;
 
 /// Returns a hash tag of a slot that begins with `prefix`.
 pub fn hash_tag(prefix: &str, slot: u16) -> String {

@@ -5,6 +5,7 @@
 //! a write confirmed by it must be kept even with asynchronous replication.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
@@ -229,4 +230,42 @@ pub(crate) fn distinct_errors(logs: &[WriterRecord]) -> Vec<String> {
     errors.dedup();
     errors.truncate(8);
     errors
+}
+
+/// A time without an acknowledged write.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Gap {
+    #[allow(missing_docs)]
+    pub length: Duration,
+    /// The last acknowledgement before it, since the start of the writers.
+    pub start: Duration,
+}
+
+/// Returns the longest time between two acknowledgements of any writers that reaches into a span. The end of the span also ends
+/// a gap.
+pub fn longest_gap(logs: &[WriterRecord], span: Range<Duration>) -> Gap {
+    let acks = logs.iter().flat_map(|log| &log.acks).copied().filter(|at| *at < span.end);
+    let mut times = Vec::from_iter(acks.chain([span.end]));
+    times.sort_unstable();
+    let gaps = times.array_windows().filter(|[_, end]| *end > span.start);
+    gaps.map(|&[start, end]| Gap { length: end - start, start }).max().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gap_covers_all_writers_and_lasts_until_the_end() {
+        let ms = Duration::from_millis;
+        let log = |acks: &[u64]| WriterRecord {
+            acks: acks.iter().copied().map(ms).collect(),
+            ..WriterRecord::default()
+        };
+        let logs = [log(&[0, 100, 130]), log(&[120, 145])];
+        let gap = |from, to| longest_gap(&logs, ms(from)..ms(to));
+        assert_eq!(gap(0, 150), Gap { length: ms(100), start: ms(0) });
+        assert_eq!(gap(110, 150), Gap { length: ms(20), start: ms(100) }, "it counts from the last write");
+        assert_eq!(gap(110, 199), Gap { length: ms(54), start: ms(145) }, "no write at the end");
+    }
 }

@@ -23,8 +23,6 @@ pub struct Outcome {
 /// All drills.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Name and version of the server.
-    pub version: String,
     /// One line that describes the group and the writers.
     pub setting: String,
     /// Whether `COORDINATED` was sent.
@@ -75,7 +73,7 @@ impl Report {
     /// Returns the worst fault and the directives that would have prevented its loss, or most of it, if there are any.
     pub fn missing_directives(&self) -> Option<(Fault, &'static [&'static str])> {
         let (fault, run) = self.worst()?;
-        Some((fault, run.missing_directives(fault))).filter(|(_, missing)| !missing.is_empty())
+        Some((fault, run.promise.missing)).filter(|(_, missing)| !missing.is_empty())
     }
 
     /// Whether each drill had a result and every promise was kept.
@@ -92,13 +90,20 @@ impl Report {
 
     /// Returns the settings that the nodes reported. All drills have the same ones.
     fn active_settings(&self) -> Vec<String> {
-        let run = self.outcomes.iter().find_map(|outcome| outcome.result.as_ref().ok());
-        run.map(|run| run.settings.durability()).unwrap_or_default()
+        self.any_run().map(|run| run.settings.durability()).unwrap_or_default()
+    }
+
+    fn version(&self) -> &str {
+        self.any_run().map_or("", |run| &run.version)
+    }
+
+    fn any_run(&self) -> Option<&Run> {
+        self.outcomes.iter().find_map(|outcome| outcome.result.as_ref().ok())
     }
 
     /// The report as text.
     pub fn text(&self) -> String {
-        let mut out = format!("durability of {}: {}\n", self.version, self.setting);
+        let mut out = format!("durability of {}: {}\n", self.version(), self.setting);
         let active = self.active_settings();
         if !active.is_empty() {
             paragraph(&mut out, &format!("Settings: {}", active.join(", ")));
@@ -144,7 +149,7 @@ impl Report {
         paragraph(out, &format!("Worst case: {lost} lost, written within {time}."));
         paragraph(out, &recoverable(&run.tally));
         paragraph(out, &format!("Cause: {} ({}).", fault.description(), fault.name()));
-        let prevention = match run.missing_directives(fault) {
+        let prevention = match run.promise.missing {
             [] => "No directive of the server prevents this.",
             _ => "How to prevent it:",
         };
@@ -167,17 +172,17 @@ impl Report {
         let worst = self.worst().map(|(fault, run)| WorstJson {
             fault: fault.name(),
             loss: loss(run),
-            missing_directives: run.missing_directives(fault),
+            missing_directives: run.promise.missing,
             with_missing_directives: self.with_missing.as_ref().map(loss),
             advice: run.advice(fault, self.coordinated),
         });
         let fault = |outcome: &Outcome| FaultJson {
             fault: outcome.fault.name(),
-            result: outcome.result.as_ref().ok().map(|run| run.json(outcome.fault)),
+            result: outcome.result.as_ref().ok().map(Run::json),
             violations: outcome.violations(),
         };
         to_json(ReportJson {
-            version: &self.version,
+            version: self.version(),
             setting: &self.setting,
             directives: &self.directives,
             active_settings: self.active_settings(),
@@ -191,7 +196,7 @@ impl Report {
 impl Outcome {
     fn violations(&self) -> Vec<String> {
         match &self.result {
-            Ok(run) => run.violations(self.fault),
+            Ok(run) => run.violations(),
             Err(error) => vec![format!("no result: {error}")],
         }
     }

@@ -4,19 +4,23 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use tanist_admin::switchover::request;
+use tanist_advice::deployment::Node;
+use tanist_advice::{Deployment, Kept, Promise};
 use tanist_client::{Value, shown, text};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
+use tanist_topology::Kind;
 
 use super::full_disk;
+use crate::group::view::drilled_nodes;
 use crate::group::{Layout, LocalGroup, Watcher, config};
 use crate::links::Links;
-use crate::process::{Identity, Signal};
+use crate::process::Signal;
 
-/// A fault of the primary.
+/// A fault, as it hits the primary in a drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
     /// Kill the primary (SIGKILL); start it again after the failover
@@ -73,49 +77,62 @@ impl Fault {
         }
     }
 
-    /// Injects the fault into the member at index `victim`. Returns the time just before. A rebooted node is started
-    /// again at once, and so are all nodes after an outage.
-    pub fn inject(self, group: &mut LocalGroup, victim: usize, coordinated: bool) -> Result<Instant> {
-        let at = self.strike(group, victim, coordinated)?;
-        if matches!(self, Fault::Reboot | Fault::Outage) {
-            self.heal(group, victim)?;
+    /// Returns which writes it must leave. `primary` is a node of the deployment.
+    pub(super) fn promise(self, deployment: &Deployment, primary: &Node) -> Promise {
+        let of = |fault| Promise::of(deployment, primary, fault);
+        let all = |why: &str| Promise {
+            kept: Kept::Acknowledged,
+            text: format!("All acknowledged writes: {why}."),
+            missing: &[],
+            ..of(tanist_advice::Fault::Process)
+        };
+        match self {
+            Fault::Crash | Fault::Hang | Fault::Reboot => of(tanist_advice::Fault::Process),
+            Fault::CutOff => of(tanist_advice::Fault::HostCutOff),
+            Fault::Outage => of(tanist_advice::Fault::Power),
+            Fault::Planned => all("a planned switchover must lose none"),
+            Fault::FullDisk => all("a primary with a full disk passes them on before it is replaced"),
         }
-        Ok(at)
     }
 
-    /// Like [`Fault::inject`], but killed nodes stay down until [`Fault::heal`].
-    pub fn strike(self, group: &mut LocalGroup, victim: usize, coordinated: bool) -> Result<Instant> {
-        let now = Instant::now();
+    /// Injects the fault into the members at these indexes; an outage also hits all nodes. Returns the time just before. Killed
+    /// members stay down until [`Fault::heal`].
+    pub fn strike(self, group: &mut LocalGroup, victims: &[usize], coordinated: bool) -> Result<Instant> {
+        let (now, layout) = (Instant::now(), &group.layout);
+        let mut members = victims.iter().map(|index| &layout.members[*index]);
         match self {
-            Fault::Planned if group.layout.is_cluster() => planned_in_cluster(&group.layout),
-            Fault::Planned => planned(&group.layout, coordinated),
-            Fault::CutOff => group.cut_off(victim).map(|()| now),
-            Fault::Outage => kill_nodes(group),
-            Fault::FullDisk => full_disk::fill(&group.layout, &group.layout.members[victim]),
-            Fault::Hang => group.layout.members[victim].signal(Signal::STOP).map(|()| now),
-            Fault::Crash => group.end_members(&[victim], Signal::KILL).map(|()| now),
+            Fault::Planned if layout.is_cluster() => return planned_in_cluster(layout),
+            Fault::Planned => return planned(layout, coordinated),
+            Fault::FullDisk => return members.try_fold(now, |_, node| full_disk::fill(layout, node)),
+            Fault::CutOff => group.cut_off(victims)?,
+            Fault::Outage => cut_power(group, victims)?,
+            Fault::Hang => members.try_for_each(|member| member.signal(Signal::STOP))?,
+            Fault::Crash => group.end_members(victims, Signal::KILL)?,
             Fault::Reboot => {
-                group.end_members(&[victim], Signal::KILL)?;
-                delete_data(&group.layout, victim).map(|()| now)
+                group.end_members(victims, Signal::KILL)?;
+                victims.iter().try_for_each(|victim| delete_data(&group.layout, *victim))?;
             }
         }
+        Ok(now)
     }
 
-    /// Undoes the fault: starts or continues the member, unless it is running already, or reconnects its host.
-    pub fn heal(self, group: &mut LocalGroup, victim: usize) -> Result<()> {
-        match self {
-            Fault::Crash | Fault::Reboot if group.layout.members[victim].process.is_none() => {
-                group.start_member(victim)
-            }
-            Fault::Hang => {
-                group.layout.members[victim].process.map(|p| p.signal(Signal::CONT));
-                Ok(())
-            }
-            Fault::CutOff => group.links().map_or(Ok(()), Links::heal),
-            Fault::Outage => group.start_nodes(),
-            Fault::FullDisk => full_disk::free(&group.layout, &group.layout.members[victim]),
-            Fault::Crash | Fault::Reboot | Fault::Planned => Ok(()),
+    /// Undoes the fault: starts or continues the members, unless they are running already, or reconnects their hosts.
+    pub fn heal(self, group: &mut LocalGroup, victims: &[usize]) -> Result<()> {
+        if self == Fault::Outage {
+            group.start_nodes()?;
         }
+        for victim in victims.iter().copied() {
+            let member = &group.layout.members[victim];
+            match self {
+                Fault::Crash | Fault::Reboot | Fault::Outage if member.process.is_none() => {
+                    group.start_member(victim)?
+                }
+                Fault::Hang => _ = member.process.map(|process| process.signal(Signal::CONT)),
+                Fault::FullDisk => full_disk::free(&group.layout, member)?,
+                Fault::Crash | Fault::Reboot | Fault::Outage | Fault::CutOff | Fault::Planned => {}
+            }
+        }
+        group.links().filter(|_| self == Fault::CutOff).map_or(Ok(()), Links::heal)
     }
 }
 
@@ -129,17 +146,16 @@ pub(super) fn age_links(layout: &Layout) {
     }
 }
 
-fn kill_nodes(group: &mut LocalGroup) -> Result<Instant> {
-    let at = Instant::now();
-    let processes: Vec<Identity> = group.layout.nodes().filter_map(|node| node.process).collect();
-    if processes.iter().filter(|process| process.signal(Signal::KILL)).count() == 0 {
-        bail!("no node is running");
-    }
-    for process in processes {
-        process.wait_gone(Duration::from_secs(5));
-    }
-    group.reap();
-    Ok(at)
+/// Kills all nodes and the victims. Those on simulated disks lose what they have not synced.
+fn cut_power(group: &mut LocalGroup, victims: &[usize]) -> Result<()> {
+    let members = &group.layout.members;
+    let is_hit = |index: &usize| members[*index].kind == Kind::Node || victims.contains(index);
+    let running = Vec::from_iter((0..members.len()).filter(is_hit).filter(|index| members[*index].alive()));
+    ensure!(!running.is_empty(), "no node is running");
+    // None of them may see the end of another.
+    running.iter().try_for_each(|index| members[*index].signal(Signal::STOP))?;
+    group.end_members(&running, Signal::KILL)?;
+    group.lose_power()
 }
 
 fn planned(layout: &Layout, coordinated: bool) -> Result<Instant> {
@@ -161,9 +177,8 @@ fn planned(layout: &Layout, coordinated: bool) -> Result<Instant> {
 
 fn planned_in_cluster(layout: &Layout) -> Result<Instant> {
     let view = Watcher::new(Duration::from_secs(1)).poll(layout);
-    let primary = view.named_primary().map_err(anyhow::Error::msg)?;
-    let replica =
-        view.shard_of(primary).into_iter().find(|node| *node != primary).and_then(|node| layout.at(node));
+    let replica = drilled_nodes(&view.deployment).into_iter().skip(1).find(|node| node.member.is_up());
+    let replica = replica.and_then(|node| view.member_at(&node.member.name));
     let mut client = layout.login(replica.context("the shard has no replica")?)?;
     let at = Instant::now();
     client.request(&["CLUSTER", "FAILOVER"]).context("CLUSTER FAILOVER was refused")?;

@@ -7,10 +7,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_admin::cluster::Listed;
+use tanist_advice::{Deployment, Kept};
 use tanist_client::{Value, connect};
 
-use super::STABLE_TIME;
-use super::settings::Settings;
+use super::{Fault, STABLE_TIME};
+use crate::group::view::drilled_nodes;
 use crate::group::{Layout, View, Watcher};
 
 /// How long all nodes must be ready and without a primary if the settings show that none will be elected. The sentinels
@@ -20,17 +21,18 @@ const CONNECT_TIME: Duration = Duration::from_secs(1);
 /// Waits until a node is the primary, and sends `ACCEPT-LOSS` if the group needs it. Returns when that was first accepted.
 pub(super) fn accept_loss_if_needed(
     layout: &Layout,
-    settings: &Settings,
+    before: &Deployment,
     deadline: Instant,
 ) -> Option<Instant> {
-    let is_set = |name, value| settings.node_value(name) == Some(value);
-    let patience = match (is_set("quorum-commit", "yes"), settings.syncs_always()) {
+    let primary = *drilled_nodes(before).first()?;
+    let keeps_all = Fault::Outage.promise(before, primary).kept == Kept::Acknowledged;
+    let patience = match (primary.config.quorum_commit.is_required(), keeps_all) {
         // The group promises to continue by itself, and the drill tests that.
         (true, true) => return None,
         (true, false) => CONNECT_TIME,
         (false, _) => STABLE_TIME,
     };
-    let mut watcher = Watcher::new(Duration::from_millis(500));
+    let watcher = Watcher::new(Duration::from_millis(500));
     let (mut waiting_since, mut accepted) = (None, None);
     while Instant::now() < deadline {
         let view = watcher.poll(layout);
@@ -38,7 +40,7 @@ pub(super) fn accept_loss_if_needed(
             break;
         }
         // A sentinel pursues the request by itself. In a cluster, another shard may still need one.
-        if !view.leaderless() || accepted.is_some() && view.cluster.is_none() {
+        if !view.leaderless() || accepted.is_some() && !layout.is_cluster() {
             waiting_since = None;
         } else if waiting_since.get_or_insert_with(Instant::now).elapsed() >= patience
             && accept_loss(layout, &view)
@@ -53,7 +55,7 @@ pub(super) fn accept_loss_if_needed(
 
 /// Returns whether a sentinel, or a node of a shard without a primary, has begun the failover.
 fn accept_loss(layout: &Layout, view: &View) -> bool {
-    if let Some(cluster) = &view.cluster {
+    if let Some(cluster) = &view.deployment.survey {
         let take_over = |replica: &Listed| {
             connect(&replica.address, layout.password.as_deref())
                 .is_ok_and(|mut client| client.request(&["CLUSTER", "FAILOVER", "TAKEOVER"]).is_ok())

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, bail};
 use tanist_observation::Info;
 
-use super::{Fault, Options};
+use super::{Experiment, Fault};
 use crate::group::{Layout, Member, config};
 
 /// What a node reports, and how it would start again.
@@ -45,15 +45,15 @@ impl Node {
 }
 
 /// Refuses a fault that can leave no copy of the group's data.
-pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
+pub fn require_safe(layout: &Layout, experiment: &Experiment) -> Result<()> {
     let nodes = layout.nodes().map(|node| Node::read(layout, node)).collect::<Result<Vec<_>>>()?;
-    let Some((why, remedy)) = danger(&nodes, options.fault, options.down_for.is_some()) else {
+    let Some((why, remedy)) = danger(&nodes, experiment.fault, experiment.down_for.is_some()) else {
         return Ok(());
     };
     bail!(
         "{} would delete the data of the group in {}: {why}. Nothing was changed. {remedy}, omit --dir to drill a \
          temporary group, or add --accept-loss",
-        options.fault.name(),
+        experiment.fault.name(),
         layout.dir.display()
     )
 }

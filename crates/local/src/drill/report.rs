@@ -1,13 +1,14 @@
 //! The results of a drill, and the JSON report.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::Value;
 use tanist_admin::output::to_json;
+use tanist_advice::{Kept, Promise};
 
 use super::faults::Fault;
-use super::promise::Promised;
 use super::proxied::ProxiedTally;
 use super::settings::Settings;
 use super::timeline::Timeline;
@@ -23,6 +24,15 @@ pub struct Run {
     /// Name of the new primary.
     #[serde(rename = "new_primary")]
     pub to: String,
+    /// Name and version of the server, such as `tanist 0.4.0`.
+    #[serde(skip)]
+    pub version: String,
+    /// Which writes had to be kept.
+    #[serde(skip)]
+    pub promise: Promise,
+    /// With [`Aim::Pause`](super::Aim::Pause), the longest time without a write; `None` if they resumed only after the repair.
+    #[serde(skip)]
+    pub pause: Option<Duration>,
     /// Times after the fault.
     #[serde(skip)]
     pub times: Timeline,
@@ -60,8 +70,6 @@ pub struct SideTallies {
 pub struct Report {
     /// The fault.
     pub fault: Fault,
-    /// Name and version of the server, such as `tanist 0.4.0`.
-    pub version: String,
     /// Whether `COORDINATED` was sent.
     pub coordinated: bool,
     /// One line that describes the group and the writers.
@@ -100,7 +108,7 @@ struct RunJson<'a> {
     #[serde(flatten)]
     run: &'a Run,
     times: Times,
-    promised: Promised,
+    promised: Kept,
     violations: Vec<String>,
 }
 
@@ -134,7 +142,7 @@ impl Run {
     }
 
     /// Describes the broken promises and other problems; empty for a good run.
-    pub fn violations(&self, fault: Fault) -> Vec<String> {
+    pub fn violations(&self) -> Vec<String> {
         let t = &self.tally;
         let mut out = self.problems.clone();
         let mut broken = |count: u64, what: &str| {
@@ -142,16 +150,16 @@ impl Run {
                 out.push(format!("{count} {what}"));
             }
         };
-        match self.promised(fault) {
-            Promised::Acknowledged => broken(t.lost, "acknowledged writes lost"),
-            Promised::Confirmed => broken(t.lost_confirmed, "writes lost that a replica had confirmed"),
-            Promised::Nothing => {}
+        match self.promise.kept {
+            Kept::Acknowledged => broken(t.lost, "acknowledged writes lost"),
+            Kept::Confirmed => broken(t.lost_confirmed, "writes lost that a replica had confirmed"),
+            Kept::Nothing => {}
         }
-        if let Some(proxy) = self.proxy.filter(|_| matches!(self.promised(fault), Promised::Acknowledged)) {
+        if let Some(proxy) = self.proxy.filter(|_| self.promise.kept == Kept::Acknowledged) {
             broken(proxy.lost, "acknowledged pushes through the proxy lost");
             // After an error, the client has repeated its push itself.
             broken(proxy.duplicates.saturating_sub(proxy.errors), "pushes that the proxy has repeated");
-            if self.settings.commits_by_quorum() {
+            if self.promise.has_quorum_commit {
                 broken(proxy.errors, "errors for clients of the proxy");
             }
         }
@@ -161,29 +169,34 @@ impl Run {
     }
 
     /// The run as JSON.
-    pub fn json(&self, fault: Fault) -> Value {
+    pub fn json(&self) -> Value {
         to_json(RunJson {
             run: self,
             times: rows(|pick| pick(&self.times)),
-            promised: self.promised(fault),
-            violations: self.violations(fault),
+            promised: self.promise.kept,
+            violations: self.violations(),
         })
     }
 }
 
 impl Report {
+    /// Returns the name and the version of the server.
+    pub(super) fn version(&self) -> &str {
+        self.runs.last().map_or("", |run| &run.version)
+    }
+
     /// Whether every promise was kept in every run.
     pub fn kept(&self) -> bool {
-        self.runs.iter().all(|r| r.violations(self.fault).is_empty())
+        self.runs.iter().all(|r| r.violations().is_empty())
     }
 
     /// The report as JSON.
     pub fn json(&self) -> Value {
         let (drill, median) = (self.fault.name(), rows(|pick| median(self.values(pick))));
-        let runs = self.runs.iter().map(|run| run.json(self.fault)).collect();
+        let runs = self.runs.iter().map(Run::json).collect();
         to_json(ReportJson {
             drill,
-            version: &self.version,
+            version: self.version(),
             setting: &self.setting,
             kept: self.kept(),
             median,
@@ -210,10 +223,22 @@ pub fn median(mut values: Vec<f64>) -> Option<f64> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use tanist_advice::Deployment;
+    use tanist_advice::deployment::{Member, Node, Program};
+    use tanist_config::ServerConfig;
+
     use super::*;
 
-    fn run(tally: Tally) -> Run {
+    /// Returns a run of Redis with its default settings.
+    fn run(fault: Fault, tally: Tally) -> Run {
+        let member = Member { program: Program::Redis, ..Member::default() };
+        let node =
+            Node { member, is_primary: true, config: ServerConfig::of_redis().into(), ..Node::default() };
+        let deployment = Deployment { nodes: vec![node], ..Deployment::default() };
         Run {
+            version: "v".into(),
+            promise: fault.promise(&deployment, &deployment.nodes[0]),
+            pause: None,
             from: "node-1".into(),
             to: "node-2".into(),
             times: Timeline { gap: 3.0, sdown: Some(1.0), ..Timeline::default() },
@@ -228,8 +253,7 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn report(fault: Fault, tally: Tally) -> Report {
-        let (version, setting) = ("v".into(), "s".into());
-        Report { fault, version, coordinated: false, setting, runs: vec![run(tally)] }
+        Report { fault, coordinated: false, setting: "s".into(), runs: vec![run(fault, tally)] }
     }
 
     #[test]
@@ -238,7 +262,8 @@ pub(crate) mod tests {
         assert!(report(Fault::Crash, lost.clone()).kept(), "asynchronous: not promised");
         assert!(!report(Fault::Planned, lost).kept(), "a planned switch loses nothing");
         let confirmed = Tally { acked: 10, confirmed: 2, lost: 1, lost_confirmed: 1, ..Tally::default() };
-        assert!(!report(Fault::Reboot, confirmed).kept());
+        assert!(!report(Fault::Reboot, confirmed.clone()).kept());
+        assert!(report(Fault::Outage, confirmed).kept(), "nothing was on disk");
         assert!(!report(Fault::Hang, Tally { refused: 1, refused_present: 1, ..Tally::default() }).kept());
         assert!(!report(Fault::Hang, Tally { wrong: 1, ..Tally::default() }).kept());
     }

@@ -3,19 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::io;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
-use tanist_client::{Account, Client, fields};
+use tanist_advice::Deployment;
+use tanist_advice::deployment::{Node, Sentinel};
 use tanist_config::{Directive, ServerConfig};
-use tanist_protocol::report::GroupStatus;
-use tanist_topology::Kind;
+use tanist_observation::Fields;
 
-use crate::group::{Layout, Member};
+use crate::group::view::drilled_nodes;
 
 /// Directives of nodes that affect which writes are kept. Servers do not report those that they do not have.
-const NODE_DIRECTIVES: [&str; 12] = [
+const NODE_DIRECTIVES: [&str; 11] = [
     "quorum-commit",
     "quorum-commit-witnesses",
     "min-replicas-to-write",
@@ -23,12 +22,14 @@ const NODE_DIRECTIVES: [&str; 12] = [
     "appendonly",
     "appendfsync",
     "save",
-    "repl-*",
     "replicate-users",
     "primary-resume-timeout",
     "maxmemory",
     "maxmemory-policy",
 ];
+
+/// So do those with this prefix.
+const REPLICATION_PREFIX: &str = "repl-";
 
 /// Directives that affect failovers in a cluster.
 const CLUSTER_DIRECTIVES: [&str; 3] = ["cluster-enabled", "cluster-node-timeout", "cluster-silent-after"];
@@ -55,9 +56,9 @@ pub struct Settings {
     sentinels: Vec<(String, Option<Values>)>,
     /// Changed directives that Tanist accepts and reports but that have no effect.
     without_effect: Vec<String>,
-    /// Whether the nodes list several members of quorum commit. `quorum-commit auto` does not show that.
+    /// `quorum-commit auto` does not show that.
     #[serde(skip)]
-    has_members: bool,
+    has_quorum_commit: bool,
 }
 
 /// Names of additional directives to report.
@@ -85,50 +86,31 @@ impl ExtraDirectives {
 }
 
 impl Settings {
-    /// Reads the settings of all members.
-    pub fn read(layout: &Layout, extra_directives: &ExtraDirectives) -> Settings {
-        let mut settings = Settings::default();
-        for member in &layout.members {
-            let result = login(layout, member).and_then(|mut client| match member.kind {
-                Kind::Node => read_node(&mut client, &extra_directives.nodes),
-                Kind::Sentinel => read_sentinel(&mut client, &layout.name, &extra_directives.sentinels),
-            });
-            let values = result.ok().filter(|values| values.values().any(Option::is_some));
-            match member.kind {
-                Kind::Node => settings.nodes.push((member.label(), values)),
-                Kind::Sentinel => settings.sentinels.push((member.label(), values)),
-            }
-        }
-        let has_members = |node| {
-            login(layout, node).ok().and_then(|mut client| client.describe().ok()?.quorum_size) > Some(1)
+    /// Collects the settings of the declared members, or else of the group or the drilled shard. The deployment must have been
+    /// read to [`Depth::Settings`](tanist_admin::observe::Depth::Settings).
+    pub fn of(all: &Deployment, extra_directives: &ExtraDirectives) -> Settings {
+        let declared = Vec::from_iter(all.declared.iter().filter_map(|member| all.node(&member.name)));
+        let nodes = if declared.is_empty() { drilled_nodes(all) } else { declared };
+        let of_node = |node: &&Node| {
+            let reported = node.state.as_ref().map(|state| &state.settings).filter(|all| !all.is_empty());
+            let values = reported.map(|reported| node_values(reported, &extra_directives.nodes));
+            (all.label(&node.member.name).to_owned(), values)
         };
-        settings.has_members = layout.nodes().all(has_members);
-        let has_tanist_node = layout.nodes().any(|node| is_tanist(layout, node));
-        if has_tanist_node {
+        let of_sentinel = |(address, sentinel): (&str, &Sentinel)| {
+            let reported = sentinel.state.as_ref().map(|state| &state.group.settings);
+            let values = reported.map(|reported| sentinel_values(reported, &extra_directives.sentinels));
+            (all.label(address).to_owned(), values)
+        };
+        let mut settings = Settings {
+            nodes: nodes.iter().map(of_node).collect(),
+            sentinels: all.expected_sentinels().into_iter().map(of_sentinel).collect(),
+            without_effect: Vec::new(),
+            has_quorum_commit: nodes.iter().all(|node| node.has_quorum_commit()),
+        };
+        if nodes.iter().filter_map(|node| node.info()).any(|info| info.process.is_tanist()) {
             settings.find_without_effect();
         }
         settings
-    }
-
-    /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
-    pub fn of_group(status: &GroupStatus, nodes: &Account, sentinels: &Account) -> Settings {
-        let node = |address: &String| {
-            let client = tanist_client::connect(address, nodes.password.as_deref()).ok();
-            (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
-        };
-        let sentinel = |address: &String| {
-            let client = tanist_client::connect(address, sentinels.password.as_deref()).ok();
-            (
-                address.clone(),
-                client.and_then(|mut client| read_sentinel(&mut client, &status.name, &[]).ok()),
-            )
-        };
-        Settings {
-            nodes: status.nodes.iter().map(|member| node(&member.address)).collect(),
-            sentinels: status.sentinels.iter().map(|member| sentinel(&member.address)).collect(),
-            without_effect: Vec::new(),
-            has_members: status.quorum.is_some(),
-        }
     }
 
     /// Returns the value of a directive if all nodes report the same one.
@@ -138,21 +120,9 @@ impl Settings {
         values.all(|value| value == Some(first)).then_some(first)
     }
 
-    /// Whether the nodes have `quorum-commit yes`, or an `auto` that has begun.
-    pub(crate) fn commits_by_quorum(&self) -> bool {
-        self.has_members || self.node_value("quorum-commit") == Some("yes")
-    }
-
     /// Whether the nodes are those of a cluster.
     pub(crate) fn is_of_cluster(&self) -> bool {
         self.node_value("cluster-enabled") == Some("yes")
-    }
-
-    /// Whether all nodes sync every write to their disks.
-    pub(crate) fn syncs_always(&self) -> bool {
-        self.node_value("appendonly") == Some("yes")
-            && self.node_value("appendfsync") == Some("always")
-            && self.node_value("no-appendfsync-on-rewrite") != Some("yes")
     }
 
     /// Returns the directives that decide which acknowledged writes are kept, with the values that the nodes report, such
@@ -165,7 +135,7 @@ impl Settings {
         };
         let has_effect = |name: &&str| match *name {
             "quorum-commit-witnesses" => {
-                self.nodes.len() == 2 && self.commits_by_quorum() && !values(name).is_empty()
+                self.nodes.len() == 2 && self.has_quorum_commit && !values(name).is_empty()
             }
             "appendfsync" => values("appendonly").contains("yes"),
             "min-replicas-max-lag" => values("min-replicas-to-write").iter().any(|count| *count != "0"),
@@ -273,43 +243,27 @@ fn write_items(out: &mut String, title: &str, items: &[String]) {
     let _ = writeln!(out, "{}", line.trim_end());
 }
 
-fn login(layout: &Layout, member: &Member) -> io::Result<Client> {
-    layout.login_within(member, Duration::from_secs(2))
+fn node_values(reported: &Fields, extra_directives: &[String]) -> Values {
+    let is_cluster = reported.get("cluster-enabled").is_some_and(|value| value == "yes");
+    let is_listed = |name: &str| {
+        // The old names of directives would repeat their values.
+        name.starts_with(REPLICATION_PREFIX) && !name.contains("slave")
+            || NODE_DIRECTIVES.contains(&name)
+            || is_cluster && CLUSTER_DIRECTIVES.contains(&name)
+    };
+    let names = reported.keys().filter(|name| is_listed(name)).chain(extra_directives);
+    values(reported, names.map(String::as_str))
 }
 
-fn is_tanist(layout: &Layout, node: &Member) -> bool {
-    let info = login(layout, node).and_then(|mut client| client.process());
-    info.is_ok_and(|process| process.is_tanist())
-}
-
-fn read_node(client: &mut Client, extra_directives: &[String]) -> io::Result<Values> {
-    let mut values = Values::new();
-    let is_cluster = client.setting("cluster-enabled").is_ok_and(|value| value == "yes");
-    for name in NODE_DIRECTIVES
-        .into_iter()
-        .chain(CLUSTER_DIRECTIVES.into_iter().filter(|_| is_cluster))
-        .chain(extra_directives.iter().map(String::as_str))
-    {
-        let reply = client.call(&["CONFIG", "GET", name])?;
-        let reported = fields(&reply).into_iter();
-        // A pattern also matches the old names of directives.
-        let reported = reported.filter(|(found, _)| found == name || !found.contains("slave"));
-        values.extend(reported.map(|(name, value)| (name.clone(), Some(hide_secret(&name, value)))));
-    }
-    for name in extra_directives {
-        values.entry(name.clone()).or_default();
-    }
-    Ok(values)
-}
-
-fn read_sentinel(client: &mut Client, group: &str, extra_directives: &[String]) -> io::Result<Values> {
-    let reported = fields(&client.call(&["SENTINEL", "MASTER", group])?);
+fn sentinel_values(reported: &Fields, extra_directives: &[String]) -> Values {
     let heartbeats = reported.contains_key(SILENT_AFTER).then_some(SILENT_AFTER);
-    let names =
-        SENTINEL_DIRECTIVES.into_iter().chain(heartbeats).chain(extra_directives.iter().map(String::as_str));
+    let extra = extra_directives.iter().map(String::as_str);
+    values(reported, SENTINEL_DIRECTIVES.into_iter().chain(heartbeats).chain(extra))
+}
+
+fn values<'a>(reported: &Fields, names: impl Iterator<Item = &'a str>) -> Values {
     let value = |name: &str| reported.get(name).map(|value| hide_secret(name, value.clone()));
-    let result = names.map(|name| (name.to_owned(), value(name)));
-    Ok(result.collect())
+    names.map(|name| (name.to_owned(), value(name))).collect()
 }
 
 /// Hides passwords in the report.

@@ -22,7 +22,7 @@ const CLUSTER_LABELS: [(&str, &str); 3] = [
 impl Report {
     /// The report as text.
     pub fn text(&self) -> String {
-        let mut out = format!("drill {}: {}, {}\n", self.fault.name(), self.version, self.setting);
+        let mut out = format!("drill {}: {}, {}\n", self.fault.name(), self.version(), self.setting);
         for (i, run) in self.runs.iter().enumerate() {
             let run_title = format!("Run {}", i + 1);
             let title = if self.runs.len() > 1 { &run_title } else { "What happened" };
@@ -40,7 +40,7 @@ impl Report {
 
     /// Writes the promises and the advice. Identical texts of several runs are written once.
     fn write_promises(&self, out: &mut String) {
-        let promises = self.runs.iter().map(|run| run.promise(self.fault));
+        let promises = self.runs.iter().map(|run| run.promise.text.clone());
         write_distinct(out, "What was promised", promises);
         let advice = self.runs.iter().filter_map(|run| run.advice(self.fault, self.coordinated));
         write_distinct(out, "How to prevent this loss", advice);
@@ -137,7 +137,7 @@ impl Run {
         if !self.errors.is_empty() {
             paragraph(out, &format!("Errors that clients received: {}", explained(&self.errors)));
         }
-        for violation in self.violations(fault) {
+        for violation in self.violations() {
             paragraph(out, &format!("BROKEN: {violation}"));
         }
     }

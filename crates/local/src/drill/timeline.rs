@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use tanist_admin::output::ms;
+
 use crate::clients::events::Event;
-use crate::clients::writers::WriterRecord;
+use crate::clients::writers::{WriterRecord, longest_gap};
 
 /// Times after the fault in milliseconds; `None` if it did not happen.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,7 +29,7 @@ pub struct Timeline {
     pub switched_all: Option<f64>,
     /// First write acknowledged by the new primary.
     pub first_ack: Option<f64>,
-    /// Maximum time without an acknowledged write, from just before the fault until the writers end.
+    /// Maximum time without an acknowledged write, from the last one before the fault until the writers end.
     pub gap: f64,
     /// The old primary was started again, or continued.
     pub returned: Option<f64>,
@@ -65,23 +68,15 @@ impl Timeline {
         }
     }
 
-    /// Reads the times from the writers' records. `fault` is the time since the start of the drill.
-    pub fn read_writers(&mut self, logs: &[WriterRecord], fault: Duration, new_primary: SocketAddr) {
+    /// Reads the times from the writers' records. `span` lasts from the fault until their end.
+    pub fn read_writers(&mut self, logs: &[WriterRecord], span: Range<Duration>, new_primary: SocketAddr) {
+        let fault = span.start;
         let first_acks = logs.iter().flat_map(|l| &l.first_acks);
         let first_acks =
             first_acks.filter(|(at, addr)| *addr == new_primary && *at > fault).map(|(at, _)| *at);
-        self.first_ack = first_acks.min().map(|at| (at - fault).as_secs_f64() * 1e3);
-        self.gap = longest_gap(logs, fault.saturating_sub(Duration::from_millis(100)));
+        self.first_ack = first_acks.min().map(|at| ms(at - fault));
+        self.gap = ms(longest_gap(logs, span).length);
     }
-}
-
-/// Returns the maximum time between two acknowledgements of any writers after `from`, in milliseconds.
-fn longest_gap(logs: &[WriterRecord], from: Duration) -> f64 {
-    let mut acks: Vec<Duration> =
-        logs.iter().flat_map(|l| l.acks.iter().copied()).filter(|a| *a >= from).collect();
-    acks.sort_unstable();
-    let longest = acks.windows(2).map(|w| w[1] - w[0]).max().unwrap_or_default();
-    longest.as_secs_f64() * 1e3
 }
 
 #[cfg(test)]
@@ -137,7 +132,7 @@ mod tests {
             log(&[1005, 1300], (1300, "127.0.0.1:1")),
         ];
         let mut t = Timeline::default();
-        t.read_writers(&logs, ms(1000), "127.0.0.1:2".parse().unwrap());
+        t.read_writers(&logs, ms(1000)..ms(1400), "127.0.0.1:2".parse().unwrap());
         assert_eq!(t.gap, 290.0, "gaps before the fault do not count");
         assert_eq!(t.first_ack, Some(400.0));
     }

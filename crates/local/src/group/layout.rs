@@ -13,8 +13,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use tanist_admin::output::to_json;
-use tanist_admin::suggest::{command, for_shell};
-use tanist_client::Client;
+use tanist_admin::suggest::{Access, command, for_shell};
+use tanist_admin::target::{Shape, Target, password_variable};
+use tanist_client::{Account, Client, TlsOptions};
 use tanist_runtime::durable;
 use tanist_runtime::tls::ClientFiles;
 use tanist_text::lossless;
@@ -214,9 +215,27 @@ impl Layout {
         Client::login(member.addr(), timeout, self.login_password(member.kind))
     }
 
-    /// The member that others report at `addr`.
-    pub fn reported_at(&self, addr: SocketAddr) -> Option<&Member> {
-        reported_at(&self.members, Member::addr, addr)
+    /// Returns the members as the target of a command, with the logins that the directory stores.
+    pub fn target(&self) -> Target {
+        let kinds = [Kind::Node, Kind::Sentinel];
+        let [node_account, sentinel_account] =
+            kinds.map(|kind| Account::with_password(self.login_password(kind)));
+        let protected = kinds.into_iter().filter(|kind| self.password(*kind).is_some());
+        Target {
+            dir: Some(self.dir.clone()),
+            shape: if self.is_cluster() { Shape::Cluster } else { Shape::Group },
+            members: self.members.iter().map(|member| (member.kind, member.addr().to_string())).collect(),
+            name: Some(self.name.clone()),
+            preferred_name: None,
+            node_account,
+            sentinel_account,
+            access: Access {
+                sentinel: self.sentinels().next().map(|first| first.addr().to_string()).unwrap_or_default(),
+                tls: TlsOptions::trusting(self.authority().as_deref()),
+                passwords: protected.map(password_variable).collect(),
+                ..Access::default()
+            },
+        }
     }
 
     /// Members whose process runs.
@@ -346,19 +365,6 @@ impl Layout {
         let addresses: Vec<Ipv4Addr> = self.members.iter().map(|m| self.ip(m)).collect();
         self.members.iter_mut().zip(addresses).for_each(|(member, ip)| member.ip = ip);
     }
-}
-
-/// Finds the member that others report at this address. They may know it by another address, or by a host name that this
-/// process resolves differently. Then its port identifies it, unless others have the same one.
-pub(super) fn reported_at<T>(
-    members: &[T],
-    addr_of: impl Fn(&T) -> SocketAddr,
-    addr: SocketAddr,
-) -> Option<&T> {
-    members.iter().find(|member| addr_of(member) == addr).or_else(|| {
-        let mut same_port = members.iter().filter(|member| addr_of(member).port() == addr.port());
-        same_port.next().filter(|_| same_port.next().is_none())
-    })
 }
 
 pub(crate) fn path_text(path: &Path) -> String {

@@ -22,21 +22,25 @@ use std::io::ErrorKind;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, anyhow, bail};
 use tanist_admin::suggest::command;
+use tanist_observation::Info;
 use tanist_runtime::durable::Lock;
 use tanist_topology::{Endpoint, Host, Kind, Network, Topology, VALID_NAME, is_valid_name, majority};
+use tanist_types::Rng;
 
+use crate::disk::Disk;
 use crate::links::Links;
-use crate::process::{self, Identity, Launcher, Program, lock_starts};
+use crate::process::{self, Identity, Program, lock_starts};
 use crate::{certificates, ports};
 pub use cluster::DRILLED_SLOT;
 pub use layout::{Layout, Member};
 use stop::STOP_GRACE;
-pub use view::{NodeView, SentinelView, View, Watcher};
+pub use view::{View, Watcher};
 use wait::Wait;
 
 /// A new group.
@@ -117,7 +121,8 @@ pub struct LocalGroup {
     lock: Option<Lock>,
     open_dir: Option<File>,
     links: Option<Links>,
-    launcher: Option<Box<dyn Launcher>>,
+    /// The simulated disks of the first members.
+    disks: Vec<Arc<Disk>>,
 }
 
 impl LocalGroup {
@@ -164,15 +169,26 @@ impl LocalGroup {
         self.links.as_ref()
     }
 
-    /// Separates the host of the member at this index from the others.
-    pub fn cut_off(&self, i: usize) -> Result<()> {
+    /// Separates the hosts of the members at these indexes from the others.
+    pub fn cut_off(&self, members: &[usize]) -> Result<()> {
         let links = self.links().context("the links between the members of this group cannot be cut")?;
-        links.separate(&[self.layout.host(&self.layout.members[i])])
+        links.separate(&Vec::from_iter(members.iter().map(|i| self.layout.host(&self.layout.members[*i]))))
     }
 
-    /// Starts members with this launcher from now on.
-    pub fn launch_with(&mut self, launcher: Box<dyn Launcher>) {
-        self.launcher = Some(launcher);
+    /// Puts a simulated disk under each of the first `count` members, which must not have started yet. Returns the disks.
+    pub fn use_disks(&mut self, count: usize, can_fail_writes: bool) -> Result<Vec<Arc<Disk>>> {
+        let disk = |member| Disk::of_member(&self.layout, member, can_fail_writes);
+        self.disks = self.layout.members.iter().take(count).map(disk).collect::<Result<_, _>>()?;
+        Ok(self.disks.clone())
+    }
+
+    /// Undoes what the stopped members have not synced to their simulated disks.
+    pub(crate) fn lose_power(&self) -> Result<()> {
+        let mut rng = Rng::from_seed(crate::unique().into());
+        self.disks
+            .iter()
+            .try_for_each(|disk| disk.lose_power(&mut rng))
+            .context("cannot undo what was not synced")
     }
 
     /// Opens the group in an existing directory, whether it is running or not.
@@ -188,7 +204,7 @@ impl LocalGroup {
             lock: None,
             open_dir: None,
             links: None,
-            launcher: None,
+            disks: Vec::new(),
         }
     }
 
@@ -250,8 +266,8 @@ impl LocalGroup {
         command.env(tanist_runtime::title::KEEP_ARGUMENTS_VARIABLE, "yes");
         process::log_to(&mut command, &self.layout.log(member))?;
         let spawn = || {
-            let child = match &self.launcher {
-                Some(launcher) => launcher.launch(i, command),
+            let child = match self.disks.get(i) {
+                Some(disk) => disk.spawn(command),
                 None => command.spawn(),
             };
             child.with_context(|| format!("cannot start {}", member.label()))
@@ -277,7 +293,7 @@ impl LocalGroup {
     }
 
     fn wait_nodes(&mut self, mut wait: Wait, mut check_stopped: impl FnMut() -> Result<()>) -> Result<()> {
-        let mut watcher = Watcher::new(Duration::from_millis(500));
+        let watcher = Watcher::new(Duration::from_millis(500));
         let nodes_only = Layout { members: self.layout.nodes().cloned().collect(), ..self.layout.clone() };
         loop {
             self.fail_if_dead()?;
@@ -285,20 +301,25 @@ impl LocalGroup {
             if let Some(why) = view.refusal() {
                 bail!(why);
             }
-            let online = view.nodes.iter().map(|n| n.online.len()).sum::<usize>();
-            let ready = view.nodes.iter().filter(|n| n.answers && n.loading.is_none()).count();
+            let (nodes, infos) = (view.nodes(), view.nodes().filter_map(|(_, info)| info));
+            let online = infos.clone().flat_map(|info| &info.replicas).filter(|one| one.is_online).count();
+            let ready = infos.filter(|info| !info.is_loading).count();
             let ready_count = if self.is_new && !self.layout.is_cluster() { online + 1 } else { ready };
-            if ready_count >= view.nodes.len() {
+            if ready_count >= view.members.len() {
                 return Ok(());
             }
-            let unreachable: Vec<&str> =
-                view.nodes.iter().filter(|n| !n.answers).map(|n| n.label.as_str()).collect();
-            let loading: Vec<String> = view.nodes.iter().filter_map(NodeView::loading_text).collect();
-            let reason = match (loading.as_slice(), unreachable.as_slice()) {
-                ([], []) => format!("{online} of {} replicas online at the primary", view.nodes.len() - 1),
-                ([], some) => format!("no reply from {}", some.join(", ")),
-                (some, _) => some.join(", "),
+            let unreachable = nodes.clone().filter(|(_, info)| info.is_none()).map(|(node, _)| node.label());
+            let loading = |(node, info): (&Member, Option<&Info>)| {
+                Some(format!("{} {}", node.label(), info?.loading_text()?))
             };
+            let reason =
+                match (&Vec::from_iter(nodes.filter_map(loading))[..], &Vec::from_iter(unreachable)[..]) {
+                    ([], []) => {
+                        format!("{online} of {} replicas online at the primary", view.members.len() - 1)
+                    }
+                    ([], some) => format!("no reply from {}", some.join(", ")),
+                    (some, _) => some.join(", "),
+                };
             wait.on(&reason, &view)?;
             check_stopped()?;
             sleep(Duration::from_millis(20));
@@ -313,7 +334,7 @@ impl LocalGroup {
         mut check_stopped: impl FnMut() -> Result<()>,
     ) -> Result<View> {
         let mut wait = Wait::new(limit);
-        let mut watcher = Watcher::new(Duration::from_millis(500));
+        let watcher = Watcher::new(Duration::from_millis(500));
         loop {
             self.fail_if_dead()?;
             let view = watcher.poll(&self.layout);

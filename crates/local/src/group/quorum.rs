@@ -19,12 +19,10 @@ impl LocalGroup {
         let account = account(&self.layout);
         let converge =
             |nodes: &[Endpoint]| Executor { account: &account, limit }.converge(Wanted::saved(value), nodes);
-        let Some(Survey { map, .. }) = &view.cluster else {
+        let Some(Survey { map, .. }) = view.deployment.survey.as_deref() else {
             let primary = view.agreement().map_err(anyhow::Error::msg)?;
             let mut nodes = Vec::from_iter(self.layout.nodes());
-            nodes.sort_by_key(|node| {
-                self.layout.reported_at(primary).is_none_or(|named| named.addr() != node.addr())
-            });
+            nodes.sort_by_key(|node| node.addr() != primary);
             return converge(&Vec::from_iter(nodes.iter().map(|node| endpoint(node.addr()))));
         };
         // Only the map is known to be agreed on. A node may have been without a role when it was asked for that.
@@ -41,9 +39,10 @@ impl LocalGroup {
 pub(super) fn begin(
     layout: &Layout,
     limit: Duration,
-    check_stopped: impl FnMut() -> Result<()>,
+    mut check_stopped: impl FnMut() -> Result<()>,
 ) -> Result<()> {
-    take_with_yes(layout, limit, |primary| Step::Set(primary, QuorumCommit::Yes), check_stopped).map(drop)
+    _ = take_with_yes(layout, limit, |primary| Step::Set(primary, QuorumCommit::Yes), &mut check_stopped);
+    check_stopped()
 }
 
 /// Waits until all nodes of such a group count.
@@ -53,28 +52,25 @@ pub(super) fn wait_members(
     check_stopped: impl FnMut() -> Result<()>,
 ) -> Result<()> {
     let all = members_among(layout.nodes().count());
-    take_with_yes(layout, limit, |primary| Step::AwaitMembers(primary, all), check_stopped)?
+    take_with_yes(layout, limit, |primary| Step::AwaitMembers(primary, all), check_stopped)
 }
 
-/// Takes a step on the first node, if that has `quorum-commit yes` and runs. Returns the result of the step, or the error with
-/// which `check_stopped` has ended the attempts.
+/// Takes a step on the first node, if that has `quorum-commit yes` and runs.
 fn take_with_yes(
     layout: &Layout,
     limit: Duration,
     step: impl FnOnce(Endpoint) -> Step,
-    mut check_stopped: impl FnMut() -> Result<()>,
-) -> Result<Result<()>> {
-    let Some(primary) = layout.nodes().next() else { return Ok(Ok(())) };
-    let (step, mut stopped) = (step(endpoint(primary.addr())), Ok(()));
-    let result = Executor { account: &account(layout), limit }.repeat(|| {
-        stopped = check_stopped();
-        if stopped.is_err() || !primary.alive() {
+    check_stopped: impl FnMut() -> Result<()>,
+) -> Result<()> {
+    let Some(primary) = layout.nodes().next() else { return Ok(()) };
+    let step = step(endpoint(primary.addr()));
+    Executor { account: &account(layout), limit }.repeat(check_stopped, || {
+        if !primary.alive() {
             return Ok(());
         }
         let mut client = layout.login(primary)?;
         if client.setting("quorum-commit")? == "yes" { step.take(&mut client) } else { Ok(()) }
-    });
-    stopped.map(|()| result)
+    })
 }
 
 fn account(layout: &Layout) -> Account {

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use tanist_admin::output::print_stderr;
 use tanist_admin::suggest::command;
+use tanist_advice::deployment::Node;
+use tanist_observation::Info;
 use tanist_topology::Kind;
 
-use super::{Layout, LocalGroup, Member, NodeView, View, Watcher};
+use super::{Layout, LocalGroup, Member, View, Watcher};
 use crate::process::{self, Identity, Signal};
 
 /// How long a process may take to stop: a primary waits up to ten seconds for its replicas.
@@ -160,13 +162,13 @@ impl LocalGroup {
 
 /// Whether a member was a connected replica of a primary that was not killed afterwards.
 fn is_copy(member: &Member, before: &View, killed: &[String]) -> bool {
-    let replica = before.nodes.iter().find(|node| node.addr == member.addr() && node.link == "up");
-    let primary = replica.and_then(|replica| before.node_at(replica.follows?));
-    primary.is_some_and(|primary| is_primary(primary) && !killed.contains(&primary.label))
+    let replica = before.node(member).filter(|node| node.info().is_some_and(Info::is_linked));
+    let primary = replica.and_then(|replica| before.member_at(replica.follows.as_ref()?));
+    primary.is_some_and(|primary| is_primary(primary, before) && !killed.contains(&primary.label()))
 }
 
-fn is_primary(node: &NodeView) -> bool {
-    node.role == "primary"
+fn is_primary(member: &Member, view: &View) -> bool {
+    view.node(member).and_then(Node::info).is_some_and(Info::is_primary)
 }
 
 /// Returns the indexes of the sentinels, of the primary and of the other nodes.
@@ -175,7 +177,7 @@ fn stop_order(layout: &Layout, view: &View) -> [Vec<usize>; 3] {
     for (i, member) in layout.members.iter().enumerate() {
         let slot = match member.kind {
             Kind::Sentinel => 0,
-            Kind::Node if view.nodes.iter().any(|node| node.addr == member.addr() && is_primary(node)) => 1,
+            Kind::Node if is_primary(member, view) => 1,
             Kind::Node => 2,
         };
         order[slot].push(i);

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use tanist_admin::{output, signals};
 use tanist_topology::Topology;
 
-use crate::group::{GroupSpec, Layout, LocalGroup, Watcher};
+use crate::group::{GroupSpec, LocalGroup};
 use crate::links::namespaces;
 use crate::process::{Identity, lock_starts};
 use crate::unique;
@@ -65,12 +65,6 @@ pub fn abandon_on_stop(temporary_dir: Own) -> Result<()> {
         namespaces::remove_own();
         std::process::exit(130);
     })
-}
-
-/// Name and version that the nodes report.
-pub fn version(layout: &Layout) -> String {
-    let view = Watcher::new(Duration::from_secs(1)).poll(layout);
-    view.nodes.into_iter().map(|n| n.version).find(|v| !v.is_empty()).unwrap_or_default()
 }
 
 /// A temporary group; stopped and removed when dropped.
@@ -133,7 +127,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::group::Member;
+    use crate::group::{Layout, Member};
     use crate::process::Process;
 
     /// A group with one running member in a directory of this name.

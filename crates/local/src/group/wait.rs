@@ -1,9 +1,11 @@
 //! Waits with a time limit, and reports on standard error what is missing if it takes long.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use tanist_admin::output::print_stderr;
+use tanist_observation::Info;
 
 use super::view::View;
 
@@ -15,7 +17,7 @@ pub(super) struct Wait {
     last_progress: Instant,
     limit: Duration,
     /// Maximum progress of each node.
-    read: Vec<u64>,
+    read: BTreeMap<usize, u64>,
     reported: String,
     reported_at: Option<Instant>,
 }
@@ -33,7 +35,7 @@ impl Wait {
             start: now,
             last_progress: now,
             limit,
-            read: Vec::new(),
+            read: BTreeMap::new(),
             reported: String::new(),
             reported_at: None,
         }
@@ -43,7 +45,7 @@ impl Wait {
     /// progress in loading or receiving its data.
     pub(super) fn on(&mut self, reason: &str, view: &View) -> Result<()> {
         let now = Instant::now();
-        if self.progressed(view) {
+        if self.progressed(view.nodes().map(|(_, info)| info.map_or(0, progress))) {
             self.last_progress = now;
         } else if now - self.last_progress >= self.limit {
             bail!("timed out after {} s: {reason}", self.limit.as_secs());
@@ -58,35 +60,32 @@ impl Wait {
     }
 
     /// Whether a node has read more than ever before. Loading the same data again is no progress.
-    fn progressed(&mut self, view: &View) -> bool {
-        self.read.resize(view.nodes.len(), 0);
+    fn progressed(&mut self, read: impl IntoIterator<Item = u64>) -> bool {
         let mut any = false;
-        for (max, node) in self.read.iter_mut().zip(&view.nodes) {
-            any |= node.progress > *max;
-            *max = node.progress.max(*max);
+        for (node, bytes) in read.into_iter().enumerate() {
+            let max = self.read.entry(node).or_default();
+            any |= bytes > *max;
+            *max = bytes.max(*max);
         }
         any
     }
 }
 
+/// Returns the bytes that a node has read so far from its file, or from the snapshot of its primary.
+fn progress(info: &Info) -> u64 {
+    info.loaded_bytes.into_iter().chain(info.resync_bytes).sum()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::view::NodeView;
     use super::*;
-    use crate::ports::local;
 
-    /// Without a time limit, only progress extends the wait.
     #[test]
-    fn progress_extends_the_wait() {
-        let view = |read: [u64; 2]| View {
-            nodes: read.map(|progress| NodeView { progress, ..NodeView::new("node-1", local(1)) }).to_vec(),
-            ..View::default()
-        };
+    fn only_new_progress_extends_the_wait() {
         let mut wait = Wait::new(Duration::ZERO);
-        assert!(wait.on("x", &view([10, 0])).is_ok());
-        assert!(wait.on("x", &view([20, 0])).is_ok());
-        assert!(wait.on("x", &view([0, 5])).is_ok(), "progress of another node counts too");
-        let error = wait.on("x", &view([15, 5])).unwrap_err().to_string();
-        assert_eq!(error, "timed out after 0 s: x", "loading the same data again is no progress");
+        assert!(wait.progressed([10, 0]) && wait.progressed([20, 0]));
+        assert!(wait.progressed([0, 5]), "progress of another node counts too");
+        assert!(!wait.progressed([15, 5]), "loading the same data again is no progress");
+        assert_eq!(wait.on("x", &View::default()).unwrap_err().to_string(), "timed out after 0 s: x");
     }
 }

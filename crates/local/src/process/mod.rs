@@ -57,12 +57,6 @@ impl Program {
     }
 }
 
-/// Starts the programs of the members, for tests that control what is beneath them.
-pub trait Launcher: std::fmt::Debug + Send + Sync {
-    /// Starts the member at this index of the layout.
-    fn launch(&self, member: usize, command: Command) -> std::io::Result<Child>;
-}
-
 /// Lock held while a group is created, and while a process is started and recorded. A thread that stops all members
 /// holds it too, so that no unrecorded process is left over.
 pub fn lock_starts() -> MutexGuard<'static, ()> {

@@ -7,8 +7,10 @@ use serde::Serialize;
 use tanist_advice::deployment::{Member, Program, Sentinel};
 use tanist_advice::units::count;
 use tanist_advice::{Capacity, Deployment, Downtime, Fault, Loss, Prediction, Requirements, examine, text};
-use tanist_local::drill::trial::{Blow, Measured, Trial};
-use tanist_local::group::temporary::{self, Own};
+use tanist_local::clients::writers::Load;
+use tanist_local::drill::report::Run;
+use tanist_local::drill::{self, Aim, Experiment, Target};
+use tanist_local::group::temporary::{self, Own, Throwaway};
 use tanist_local::ports;
 use tanist_topology::{Directives, Endpoint, Kind, Network, Topology, majority};
 
@@ -21,6 +23,12 @@ const OVERTIME: Duration = Duration::from_secs(1);
 /// The duration of a fault for which no limit is predicted, and the maximum duration of any.
 const OPEN_ENDED: Duration = Duration::from_secs(4);
 const MAX_DURATION: Duration = Duration::from_secs(90);
+/// Half of these clients are on each side of a partition.
+const LOAD: Load = Load { writers: 4, confirming: 0, pipeline: 1, rate: Some(200.0) };
+/// Time of writing before the fault. A group fails over at full speed only a second after its last election.
+const WARM_UP: Duration = Duration::from_millis(1500);
+/// A supervisor starts a crashed process again after this time.
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// The directives on which the predictions depend. The others could name files and addresses of the real hosts.
 const TESTED: [&str; 17] = [
     "appendonly",
@@ -62,7 +70,7 @@ struct Row {
     not_tested: Option<&'static str>,
 }
 
-/// The worst of the trials of one fault.
+/// The worst of the experiments of one fault.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Outcome {
     loss: Loss,
@@ -191,11 +199,11 @@ impl Rig<'_> {
     /// Causes a fault at the primary of the first shard. The loss of a process, a host or a zone also hits its first replica.
     fn measure(&self, predicted: &Prediction) -> Result<Outcome> {
         let fault = predicted.fault;
-        let blow = match fault {
-            Fault::Process => Blow::Crash,
-            Fault::Host | Fault::Zone => Blow::Freeze,
-            Fault::HostCutOff | Fault::ZoneCutOff => Blow::CutOff,
-            Fault::Power => Blow::PowerLoss,
+        let (blow, down_for, targets) = match fault {
+            Fault::Process => (drill::Fault::Crash, Some(RESTART_DELAY), 2),
+            Fault::Host | Fault::Zone => (drill::Fault::Hang, None, 2),
+            Fault::HostCutOff | Fault::ZoneCutOff => (drill::Fault::CutOff, None, 1),
+            Fault::Power => (drill::Fault::Outage, Some(Duration::ZERO), 1),
         };
         let pause =
             if let Downtime::Time(pause) = predicted.downtime { pause + OVERTIME } else { OPEN_ENDED };
@@ -204,40 +212,46 @@ impl Rig<'_> {
             _ => pause,
         };
         let shard = self.deployment.nodes.iter().enumerate().filter(|(_, node)| node.shard == 0);
-        let targets = shard.clone().take(if matches!(blow, Blow::Crash | Blow::Freeze) { 2 } else { 1 });
+        let targets = shard.clone().take(targets);
         let mut sets: Vec<Vec<usize>> = targets.map(|(_, node)| self.victims(fault, &node.member)).collect();
         sets.dedup();
         let mut worst =
             Outcome { loss: Loss::None, downtime: Downtime::Time(Duration::ZERO), acknowledged: 0, lost: 0 };
         for victims in sets {
             let has_no_copy =
-                blow == Blow::Freeze && shard.clone().all(|(index, _)| victims.contains(&index));
-            let Measured { acknowledged, lost, lost_time, pause } =
-                self.run(&Trial { blow, victims, duration: duration.min(MAX_DURATION) })?;
+                blow == drill::Fault::Hang && shard.clone().all(|(index, _)| victims.contains(&index));
+            let aim = Aim::Pause { victims, limit: duration.min(MAX_DURATION) };
+            let Run { tally, pause, .. } =
+                self.run(&Experiment { aim, warm_up: WARM_UP, down_for, ..Experiment::new(blow, LOAD) })?;
             let loss = if has_no_copy {
                 Loss::All
-            } else if lost > 0 {
-                Loss::Writes(lost_time)
+            } else if tally.lost > 0 {
+                Loss::Writes(tally.loss.worst_client)
             } else {
                 Loss::None
             };
             worst = Outcome {
                 loss: worst.loss.max(loss),
                 downtime: worst.downtime.max(pause.map_or(Downtime::UntilRepair, Downtime::Time)),
-                acknowledged: worst.acknowledged + acknowledged,
-                lost: worst.lost + lost,
+                acknowledged: worst.acknowledged + tally.acked,
+                lost: worst.lost + tally.lost,
             };
         }
         Ok(worst)
     }
 
-    fn run(&self, trial: &Trial) -> Result<Measured> {
+    fn run(&self, experiment: &Experiment) -> Result<Run> {
         let mut spec = temporary::spec("proof", self.topology()?);
-        if trial.blow == Blow::CutOff {
+        if experiment.fault == drill::Fault::CutOff {
             spec.network = if self.has_namespaces { Network::Namespaces } else { Network::Proxies };
         }
         *self.running.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = Some(spec.dir.clone());
-        trial.run(&spec)
+        let mut throwaway = Throwaway::create(&spec, false)?;
+        if experiment.fault == drill::Fault::Outage {
+            throwaway.group.use_disks(self.deployment.members().count(), false)?;
+        }
+        throwaway.start_members()?;
+        experiment.run(Target::local(&mut throwaway.group), &mut |_| {})
     }
 
     /// Returns the deployment with free ports, and with names of its hosts that stand for loopback addresses.

@@ -6,7 +6,7 @@ mod recovery;
 
 use std::io::IsTerminal;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -15,16 +15,17 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use options::GroupOptions;
 use tanist_admin::duration::{millis, seconds, within};
+use tanist_admin::observe::Depth;
 use tanist_admin::target::{Fallback, Reached, Shape, Target, TargetOptions};
 use tanist_admin::{output, signals};
-use tanist_client::Account;
+use tanist_advice::deployment::Node;
 use tanist_local::clients::eviction;
 use tanist_local::clients::writers::Load;
-use tanist_local::drill::existing::{Running, replace_primary};
 use tanist_local::drill::report::{Report, Run};
-use tanist_local::drill::{Fault, Options, PHASES, own_data, run, stopped};
-use tanist_local::group::temporary::{abandon_on_stop, version};
-use tanist_local::group::{LocalGroup, view};
+use tanist_local::drill::{self, Aim, Experiment, Fault, PHASES, own_data};
+use tanist_local::group::LocalGroup;
+use tanist_local::group::temporary::abandon_on_stop;
+use tanist_local::group::view::drilled_nodes;
 
 use crate::cli::at_least_one;
 use crate::directories::Local;
@@ -102,36 +103,35 @@ impl Drill {
             // In a group that others use, the fault must be undone first.
             stop = signals::stop_flag()?;
         }
+        let experiment = self.experiment(stop);
         let mut report = Report {
             fault: self.fault,
-            version: String::new(),
             coordinated: self.coordinated,
             setting: self.setting(target.as_ref()),
             runs: Vec::new(),
         };
         for _ in 0..self.runs {
-            let (run, version) = match &target {
-                Some(Target { dir: Some(dir), .. }) => self.on_existing(dir, &bar, &stop)?,
+            let phase = &mut |phase| show(&bar, phase);
+            report.runs.push(match &target {
+                Some(Target { dir: Some(dir), .. }) => self.on_directory(dir, &experiment, phase)?,
                 Some(target) => match target.connect()? {
                     Reached::Group(mut group) => {
-                        self.on_running(&mut *group, &target.node_account, &bar, &stop)?
+                        self.on_running(drill::Target::Group(&mut group), &experiment, phase)?
                     }
                     Reached::Cluster(mut cluster) => {
-                        self.on_running(&mut *cluster, &target.node_account, &bar, &stop)?
+                        self.on_running(drill::Target::Cluster(&mut cluster), &experiment, phase)?
                     }
                     Reached::Node(address) => return Err(Reached::lone(&address)),
                 },
                 None => {
                     bar.set_message("starting a group");
                     self.group.clone().with_tls(self.target.tls.is_on()).drill(
-                        &self.options(&stop),
+                        &experiment,
                         &temporary_dir,
-                        &mut |phase| show(&bar, phase),
+                        phase,
                     )?
                 }
-            };
-            report.version = version;
-            report.runs.push(run);
+            });
         }
         bar.finish_and_clear();
         output::print_report(self.json, || report.json(), || report.text())?;
@@ -157,9 +157,10 @@ impl Drill {
         format!("{group}, {} writers, pipeline {}", self.writers, self.pipeline)
     }
 
-    fn options(&self, stop: &Arc<AtomicBool>) -> Options {
-        Options {
+    fn experiment(&self, stop: Arc<AtomicBool>) -> Experiment {
+        Experiment {
             fault: self.fault,
+            aim: Aim::Failover,
             load: Load {
                 writers: self.writers,
                 confirming: self.confirming,
@@ -173,11 +174,11 @@ impl Drill {
             uses_proxy: self.proxy,
             coordinated: self.coordinated,
             extra_directives: self.group.extra_directives(),
-            stop: stop.clone(),
+            stop,
         }
     }
 
-    fn on_existing(&self, dir: &Path, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
+    fn on_directory(&self, dir: &Path, experiment: &Experiment, phase: &mut dyn FnMut(usize)) -> Result<Run> {
         let mut group = LocalGroup::open(dir)?;
         group.layout.require_own()?;
         group.lock()?;
@@ -191,37 +192,29 @@ impl Drill {
                 dir.display()
             );
         }
-        let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
-        group.wait_agreement(self.patience, check_stopped)?;
-        let mut options = self.options(stop);
-        recovery::require_of_running(&group.layout, &options)?;
+        group.wait_agreement(self.patience, || experiment.require_running())?;
+        recovery::require_of_running(&group.layout, experiment)?;
         if !self.accept_loss {
-            own_data::require_safe(&group.layout, &options)?;
-            let nodes = group.layout.nodes().map(|node| Ok(group.layout.login(node)?.describe()?));
-            let time = options.longest_time();
-            eviction::prevent(&mut options.load, time, &nodes.collect::<Result<Vec<_>>>()?)?;
+            own_data::require_safe(&group.layout, experiment)?;
         }
-        let run = run(&mut group, &options, &mut |phase| show(bar, phase))?;
-        Ok((run, version(&group.layout)))
+        self.on_running(drill::Target::local(&mut group), experiment, phase)
     }
 
+    /// Runs on a target that has data of its own.
     fn on_running(
         &self,
-        running: &mut dyn Running,
-        account: &Account,
-        bar: &ProgressBar,
-        stop: &Arc<AtomicBool>,
-    ) -> Result<(Run, String)> {
-        let mut options = self.options(stop);
+        target: drill::Target<'_>,
+        experiment: &Experiment,
+        phase: &mut dyn FnMut(usize),
+    ) -> Result<Run> {
+        let mut load = experiment.load;
         if !self.accept_loss {
             // The drill itself refuses a group with a node that is down.
-            let nodes = running.state()?.nodes.into_iter().map(|node| node.address);
-            let time = options.longest_time();
-            eviction::prevent(&mut options.load, time, &eviction::describe(nodes, account))?;
+            let all = target.observe(Depth::State)?;
+            let nodes = Vec::from_iter(drilled_nodes(&all).into_iter().filter_map(Node::info));
+            eviction::prevent(&mut load, experiment.longest_time(), &nodes)?;
         }
-        let run = replace_primary(running, &options, &mut |phase| show(bar, phase))?;
-        let mut primary = account.connect(&run.to)?;
-        Ok((run, view::version(&primary.process()?)))
+        Experiment { load, ..experiment.clone() }.run(target, phase)
     }
 }
 

@@ -12,8 +12,8 @@ use tanist_admin::environment::QuorumOption;
 use tanist_local::drill::full_disk::require_stored;
 use tanist_local::drill::report::Run;
 use tanist_local::drill::settings::ExtraDirectives;
-use tanist_local::drill::{Fault, Options, run};
-use tanist_local::group::temporary::{self, Own, Throwaway, remove_left_over, version};
+use tanist_local::drill::{Experiment, Fault, Target};
+use tanist_local::group::temporary::{self, Own, Throwaway, remove_left_over};
 use tanist_local::group::{GroupSpec, config};
 use tanist_local::links::namespaces;
 use tanist_local::ports;
@@ -160,28 +160,28 @@ impl GroupOptions {
         Ok(())
     }
 
-    /// Runs a drill on a group of its own. Returns the result, and the name and version of the server.
+    /// Runs a drill on a group of its own.
     pub(crate) fn drill(
         &self,
-        options: &Options,
+        experiment: &Experiment,
         temporary_dir: &Own,
         phase: &mut dyn FnMut(usize),
-    ) -> Result<(Run, String)> {
-        let spec = self.for_faults(&[options.fault]).spec(self.network(options.fault))?;
+    ) -> Result<Run> {
+        let spec = self.for_faults(&[experiment.fault]).spec(self.network(experiment.fault))?;
         let spec = configuration::checked(spec)?;
         let is_own = self.server_bin.is_none() && self.sentinel_bin.is_none();
         if is_own {
-            recovery::require_of_planned(&spec.topology, options)?;
+            recovery::require_of_planned(&spec.topology, experiment)?;
         }
         *temporary_dir.lock().unwrap_or_else(PoisonError::into_inner) = Some(spec.dir.clone());
         let mut throwaway = Throwaway::start(&spec, self.keep)?;
         if !is_own {
             // Only the running members show which programs these are.
-            recovery::require_of_running(&throwaway.group.layout, options)?;
+            recovery::require_of_running(&throwaway.group.layout, experiment)?;
         }
-        let result = run(&mut throwaway.group, options, phase);
+        let result = experiment.run(Target::local(&mut throwaway.group), phase);
         throwaway.keep |= result.is_err();
-        Ok((result?, version(&throwaway.group.layout)))
+        result
     }
 
     fn network(&self, fault: Fault) -> Network {

@@ -6,31 +6,29 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use tanist_admin::observe::Depth;
 use tanist_advice::{Deployment, PrimaryFailure};
-use tanist_local::drill::{Fault, Options};
+use tanist_local::drill::{Experiment, Fault};
 use tanist_local::group::Layout;
 use tanist_topology::Topology;
-
-use crate::directories;
 
 /// A group that has just started or recovered can lack a successor for this long.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Checks a group of Tanist before it is started.
-pub(super) fn require_of_planned(topology: &Topology, options: &Options) -> Result<()> {
-    match (failure(options), Deployment::of_topology(topology)) {
-        (Some(failure), Ok(deployment)) => require(failure, &deployment, options.fault),
+pub(super) fn require_of_planned(topology: &Topology, experiment: &Experiment) -> Result<()> {
+    match (failure(experiment), Deployment::of_topology(topology)) {
+        (Some(failure), Ok(deployment)) => require(failure, &deployment, experiment.fault),
         // It includes files.
         _ => Ok(()),
     }
 }
 
 /// Checks a group that runs.
-pub(super) fn require_of_running(layout: &Layout, options: &Options) -> Result<()> {
-    let (Some(failure), deadline) = (failure(options), Instant::now() + SETTLE_TIMEOUT) else {
+pub(super) fn require_of_running(layout: &Layout, experiment: &Experiment) -> Result<()> {
+    let (Some(failure), deadline) = (failure(experiment), Instant::now() + SETTLE_TIMEOUT) else {
         return Ok(());
     };
-    while let Ok(deployment) = directories::target(layout).observe(Depth::Settings) {
-        let result = require(failure, &deployment, options.fault);
+    while let Ok(deployment) = layout.target().observe(Depth::Settings) {
+        let result = require(failure, &deployment, experiment.fault);
         if result.is_ok() || Instant::now() > deadline {
             return result;
         }
@@ -40,8 +38,8 @@ pub(super) fn require_of_running(layout: &Layout, options: &Options) -> Result<(
 }
 
 /// Returns `None` if the drill ends the fault without a failover, or acts as the operator.
-fn failure(options: &Options) -> Option<PrimaryFailure> {
-    match (options.fault, options.down_for) {
+fn failure(experiment: &Experiment) -> Option<PrimaryFailure> {
+    match (experiment.fault, experiment.down_for) {
         (Fault::Crash | Fault::Hang, None) => Some(PrimaryFailure::Absence),
         (Fault::FullDisk, None) => Some(PrimaryFailure::FullDisk),
         (Fault::Crash, Some(_)) => Some(PrimaryFailure::Restart),

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::{Result, ensure};
 use tanist_admin::observe::Depth;
 use tanist_admin::target::Target;
-use tanist_advice::{Capacity, Report, Requirements, examine};
-use tanist_local::group::{Layout, View};
-use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
+use tanist_advice::health::group_status;
+use tanist_advice::{Capacity, Deployment, Report, Requirements, examine};
+use tanist_protocol::report::GroupStatus;
 use tanist_topology::Kind;
 
 use super::observation::{Observation, Reading};
@@ -73,17 +73,15 @@ impl Source {
             }
             (Some((layout, view)), None) => {
                 ensure!(!layout.is_cluster(), view.agreement().err().unwrap_or_default());
-                groups = vec![group(layout, view)];
-                for (node, shown) in view.nodes.iter().zip(&groups[0].nodes) {
-                    let reading = readings.remove(&node.addr.to_string());
-                    readings.extend(reading.map(|reading| (shown.address.clone(), reading)));
-                }
+                groups = vec![group_status(&view.deployment)];
+                groups[0].trouble = view.agreement().err().unwrap_or_default();
+                add_labels(&view.deployment, &mut groups[0], &mut readings);
             }
             (None, None) => {}
         }
         if let Some((layout, _)) = &situation.local {
             // The group may have been started again with other members or passwords.
-            self.known = crate::directories::target(layout);
+            self.known = layout.target();
         } else {
             // The nodes come last, because only the sentinels list those that are down.
             let kind = |name: &String| {
@@ -100,33 +98,14 @@ impl Source {
     }
 }
 
-fn group(layout: &Layout, view: &View) -> GroupStatus {
-    let nodes = view.nodes.iter().map(|node| NodeStatus {
-        address: format!("{}, {}", node.label, node.addr),
-        role: node.role.clone(),
-        is_up: node.answers,
-        lag: node.lag.filter(|_| node.role == "replica"),
-        note: match node.loading_text() {
-            Some(loading) => loading,
-            None if node.link == "down" => "no connection to its primary".to_owned(),
-            None => String::new(),
-        },
-    });
-    let sentinels = view.sentinels.iter().map(|sentinel| SentinelStatus {
-        address: format!("{}, {}", sentinel.label, sentinel.addr),
-        is_up: sentinel.answers,
-        view: sentinel
-            .primary
-            .map_or_else(|| "names no primary".to_owned(), |primary| format!("names {primary}")),
-    });
-    let agreement = view.agreement();
-    GroupStatus {
-        name: layout.name.clone(),
-        primary: agreement.as_ref().ok().map(ToString::to_string),
-        trouble: agreement.err().unwrap_or_default(),
-        quorum: view.quorum().cloned(),
-        nodes: nodes.collect(),
-        sentinels: sentinels.collect(),
-        ..GroupStatus::default()
+/// Adds the labels of the members of a directory to their addresses.
+fn add_labels(all: &Deployment, group: &mut GroupStatus, readings: &mut BTreeMap<String, Reading>) {
+    let nodes = group.nodes.iter_mut().map(|node| &mut node.address);
+    for address in nodes.chain(group.sentinels.iter_mut().map(|sentinel| &mut sentinel.address)) {
+        let labelled = format!("{}, {address}", all.label(address));
+        if let Some(reading) = readings.remove(address) {
+            readings.insert(labelled.clone(), reading);
+        }
+        *address = labelled;
     }
 }

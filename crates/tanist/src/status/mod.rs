@@ -17,6 +17,7 @@ use tanist_admin::target::{Fallback, Shape, TargetOptions};
 use tanist_advice::health::Health;
 
 use crate::directories::Local;
+use local::DISAGREEMENT;
 pub(crate) use local::{table, verdict};
 pub(crate) use situation::Situation;
 
@@ -94,16 +95,12 @@ fn text(situation: &Situation, is_good: bool) -> String {
     let Situation { deployment, local, agrees, health: Health { missing, warnings, .. }, .. } = situation;
     let (groups, columns) = (situation.groups(), columns(&std::io::stdout()));
     let (table, verdict) = match (local, &deployment.survey) {
-        (Some((layout, view)), _)
-            if view.runs() && !agrees && layout.running().count() < layout.members.len() =>
-        {
+        (Some((layout, view)), _) if view.runs() && !agrees => {
+            let is_any_down = layout.running().count() < layout.members.len();
+            let start = format!("`{}` starts the members that are down\n", command("up", &layout.dir));
             (
                 table(view, columns),
-                format!(
-                    "`{}` starts the members that are down\n{}",
-                    command("up", &layout.dir),
-                    verdict(view)
-                ),
+                format!("{}{DISAGREEMENT}{}", if is_any_down { &start } else { "" }, missing[0]),
             )
         }
         (Some((_, view)), _) => (table(view, columns), verdict(view)),

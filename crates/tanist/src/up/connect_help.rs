@@ -8,8 +8,6 @@ use tanist_advice::health::Health;
 use tanist_local::group::Layout;
 use tanist_topology::Kind;
 
-use crate::directories;
-
 /// Returns commands and code to connect to the group, ready to be copied.
 pub(super) fn text(layout: &Layout, primary: SocketAddr, is_asynchronous: bool, detached: bool) -> String {
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
@@ -101,6 +99,6 @@ pub(super) fn warning(layout: &Layout) -> Option<String> {
 
 /// Returns why a primary refuses writes, and the remedy.
 fn outage(layout: &Layout) -> Option<String> {
-    let health = Health::of(&directories::target(layout).observe(Depth::Health).ok()?, None);
+    let health = Health::of(&layout.target().observe(Depth::Health).ok()?, None);
     health.missing.into_iter().next().filter(|_| health.has_outage)
 }

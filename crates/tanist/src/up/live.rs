@@ -37,7 +37,7 @@ pub(super) fn show(group: &mut LocalGroup, stop: &AtomicBool) -> Result<()> {
 }
 
 fn show_on_terminal(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) -> Result<()> {
-    let mut watcher = Watcher::new(Duration::from_millis(200));
+    let watcher = Watcher::new(Duration::from_millis(200));
     let mut recent = Recent::default();
     let mut drawn = 0;
     let mut out = std::io::stdout();
@@ -116,7 +116,7 @@ impl Size {
 
 /// Prints a line for each event and each change of the verdict.
 fn print_changes(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) {
-    let mut watcher = Watcher::new(Duration::from_millis(200));
+    let watcher = Watcher::new(Duration::from_millis(200));
     let mut seen = 0;
     let mut last = String::new();
     while !stop.load(Ordering::Relaxed) && refresh(group) {

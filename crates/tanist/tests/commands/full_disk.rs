@@ -34,7 +34,7 @@ fn primary_with_quorum_commit_and_a_failed_snapshot_hands_over() {
 fn node_with_a_full_disk_leaves() {
     let dir = GroupDir::started("full-disk-leave", &[]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
-    Fault::FullDisk.strike(&mut group, 2, false).unwrap();
+    Fault::FullDisk.strike(&mut group, &[2], false).unwrap();
     let (port, sentinel) = ((dir.port + 2).to_string(), format!("127.0.0.1:{}", dir.sentinel_port + 2));
     succeeds(tanist(&["leave", "--port", &port, "--sentinel", &sentinel]), "stops with outdated files");
     assert!(group.layout.members[2].process.unwrap().wait_gone(TIMEOUT));
@@ -44,7 +44,7 @@ fn node_with_a_full_disk_leaves() {
 fn replica_whose_last_save_fails_first_marks_its_files() {
     let dir = GroupDir::started("last-save", &["--directive", "save 3600 1", "--quorum-commit=no"]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
-    Fault::FullDisk.strike(&mut group, 1, false).unwrap();
+    Fault::FullDisk.strike(&mut group, &[1], false).unwrap();
     let replica = group.layout.members[1].process.unwrap();
     assert!(replica.signal(Signal::TERM) && replica.wait_gone(TIMEOUT));
     assert!(dir.path.join(format!("node-2/tanist-{}.outdated", dir.port + 1)).exists());
@@ -56,11 +56,11 @@ fn file_that_is_emptied_to_make_room_is_written_again() {
         GroupDir::started("emptied", &["--nodes", "1", "--sentinels", "1", "--directive", "appendonly yes"]);
     let mut group = LocalGroup::open(&dir.path).unwrap();
     assert_eq!(call(dir.port, "SET kept 1"), "OK");
-    Fault::FullDisk.strike(&mut group, 0, false).unwrap();
+    Fault::FullDisk.strike(&mut group, &[0], false).unwrap();
     wait_until("writes are refused", || call(dir.port, "SET a 1").starts_with("MISCONF"));
     let current = dir.path.join("node-1/appendonlydir/appendonly.aof.1.incr.aof");
     File::options().write(true).open(&current).unwrap().set_len(0).unwrap();
-    Fault::FullDisk.heal(&mut group, 0).unwrap();
+    Fault::FullDisk.heal(&mut group, &[0]).unwrap();
     wait_until("the file is replaced", || !current.exists());
     assert_eq!([call(dir.port, "SET a 2"), call(dir.port, "GET kept")], ["OK", "1"]);
 }
@@ -71,12 +71,12 @@ fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
     let mut group = LocalGroup::open(&dir.path).unwrap();
     assert_eq!(call(dir.port, "SET kept 1"), "OK");
     for node in [2, 1, 0] {
-        Fault::FullDisk.strike(&mut group, node, false).unwrap();
+        Fault::FullDisk.strike(&mut group, &[node], false).unwrap();
     }
     wait_until("writes are refused", || call(dir.port, "SET a 1").starts_with("MISCONF"));
     assert_eq!(call(dir.port, "GET kept"), "1");
 
-    Fault::FullDisk.heal(&mut group, 2).unwrap();
+    Fault::FullDisk.heal(&mut group, &[2]).unwrap();
     wait_until("the repaired node takes over", || call(dir.port + 2, "SET a 2") == "OK");
     assert_eq!(call(dir.port + 2, "GET kept"), "1");
     assert!(call(dir.port + 1, "INFO replication").contains("role:slave"));

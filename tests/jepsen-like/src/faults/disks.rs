@@ -1,6 +1,5 @@
 //! The disks of a group's nodes, which fail on request and lose power.
 
-use std::process::Command;
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -8,7 +7,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use tanist_local::disk::{Disk, Fault};
 use tanist_local::group::{Layout, LocalGroup};
-use tanist_local::process::Launcher;
 use tanist_types::Rng;
 
 use super::Rig;
@@ -26,24 +24,11 @@ pub(crate) struct Disks(Vec<Arc<Disk>>);
 impl Disks {
     /// Puts a disk under each node of a group that has not started yet.
     pub(super) fn attach(group: &mut LocalGroup) -> Result<Disks> {
-        let layout = &group.layout;
-        let disk = |node| Disk::of_member(layout, node, true);
-        let disks = Disks(layout.nodes().map(disk).collect::<Result<_, _>>()?);
-        group.launch_with(Box::new(disks.clone()));
-        Ok(disks)
+        group.use_disks(group.layout.nodes().count(), true).map(Disks)
     }
 
     pub(super) fn of(&self, node: usize) -> Result<&Disk> {
         self.0.get(node).map(Arc::as_ref).context("this member has no disk that can fail")
-    }
-}
-
-impl Launcher for Disks {
-    fn launch(&self, member: usize, mut command: Command) -> std::io::Result<std::process::Child> {
-        match self.0.get(member) {
-            Some(disk) => disk.spawn(command),
-            None => command.spawn(),
-        }
     }
 }
 

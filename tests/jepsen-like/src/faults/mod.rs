@@ -386,5 +386,5 @@ pub(crate) fn login(layout: &Layout, member: usize) -> std::io::Result<Client> {
 /// Returns the index of the primary once all members agree on it. A busy host can cause a failover at any time.
 fn primary(group: &mut LocalGroup) -> Result<usize> {
     let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
-    group.layout.index_of(view.named_primary().map_err(anyhow::Error::msg)?)
+    group.layout.index_of(view.agreement().map_err(anyhow::Error::msg)?)
 }

@@ -65,7 +65,7 @@ pub(super) fn inject(
 
     if is_promoted {
         let failovers = rig.events.failovers();
-        wait(|| Fault::Planned.strike(group, replica, false).is_ok());
+        wait(|| Fault::Planned.strike(group, &[replica], false).is_ok());
         wait(|| rig.events.failovers() > failovers);
         sleep(rng.between(Duration::from_millis(50), Duration::from_millis(300)));
         power_outage(group, rig, rng)?;

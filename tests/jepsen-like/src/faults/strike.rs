@@ -95,7 +95,7 @@ impl GroupFault {
 
     fn begin(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
-            GroupFault::Primary(fault) => fault.strike(group, victim, false).map(drop),
+            GroupFault::Primary(fault) => fault.strike(group, &[victim], false).map(drop),
             GroupFault::Member(_, action) => action.begin(group, rig, victim, rng),
             GroupFault::Partition(partition) => {
                 let home = group.layout.host(&group.layout.members[victim]);
@@ -124,7 +124,7 @@ impl GroupFault {
 
     fn end(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize) -> Result<()> {
         match self {
-            GroupFault::Primary(fault) => fault.heal(group, victim),
+            GroupFault::Primary(fault) => fault.heal(group, &[victim]),
             GroupFault::Member(_, Action::CutOff) | GroupFault::Partition(_) => {
                 group.links().map_or(Ok(()), |links| links.heal())
             }
@@ -175,7 +175,7 @@ impl Action {
             }
             Action::Restart => group.end_members(&[victim], Signal::TERM),
             Action::Hang => group.layout.members[victim].signal(Signal::STOP),
-            Action::CutOff => group.cut_off(victim),
+            Action::CutOff => group.cut_off(&[victim]),
             Action::FullDisk => group.layout.members[victim].limit_files(true),
             Action::ReadOnlyDisk => {
                 surroundings::set_writable(&group.layout, &group.layout.members[victim], false)
@@ -302,7 +302,10 @@ fn strike_primary(group: &mut LocalGroup, fault: Fault, victim: usize, log: &Eve
     let needs_both =
         group.layout.nodes().count() == 2 && super::loss::commits_by_quorum(&mut super::connect(group)?)?;
     let events_before = log.len();
-    fault.inject(group, victim, false)?;
+    fault.strike(group, &[victim], false)?;
+    if fault.default_downtime() == Some(Duration::ZERO) {
+        fault.heal(group, &[victim])?;
+    }
     let start = Instant::now();
     let name = group.layout.name.clone();
     let switched = || log.since(events_before).iter().any(|e| e.switched_to(&name).is_some());
@@ -319,7 +322,7 @@ fn strike_primary(group: &mut LocalGroup, fault: Fault, victim: usize, log: &Eve
         if fault == Fault::Planned && requested.elapsed() > RETRY_AFTER {
             // Retry like an operator: with a slow disk the switchover may be cancelled. An error while one is
             // still running is ignored.
-            let _ = fault.inject(group, victim, false);
+            let _ = fault.strike(group, &[victim], false);
             requested = Instant::now();
         }
         sleep(Duration::from_millis(10));
@@ -328,7 +331,7 @@ fn strike_primary(group: &mut LocalGroup, fault: Fault, victim: usize, log: &Eve
         // Clients on the old primary's host continue to write to it.
         sleep(DOWNTIME);
     }
-    fault.heal(group, victim)
+    fault.heal(group, &[victim])
 }
 
 /// Kills all members, lets the disks of the nodes lose power, and starts all again.

@@ -5,9 +5,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use tanist_local::group::view::NodeView;
 use tanist_local::group::{Layout, Watcher};
 use tanist_local::{Stop, Workers};
+use tanist_observation::Info;
 use tanist_topology::Kind;
 
 /// Time between two requests, and how long to wait for a reply.
@@ -31,17 +31,17 @@ impl Sampler {
         let layout = Arc::new(Mutex::new(layout.clone()));
         let current = layout.clone();
         let thread = Workers::start([move |stop: &Stop| {
-            let mut watcher = Watcher::new(PERIOD);
+            let watcher = Watcher::new(PERIOD);
             let mut nodes: Vec<NodeStates> = Vec::new();
             while !stop.is_set() {
                 let mut layout = current.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 layout.members.retain(|member| member.kind == Kind::Node);
                 let view = watcher.poll(&layout);
                 let now = start.elapsed().as_micros() as u64;
-                nodes.resize_with(view.nodes.len(), Default::default);
-                for (NodeStates { name, states }, node) in nodes.iter_mut().zip(&view.nodes) {
-                    name.clone_from(&node.label);
-                    extend(states, state(node), now);
+                nodes.resize_with(view.members.len(), Default::default);
+                for (NodeStates { name, states }, (node, info)) in nodes.iter_mut().zip(view.nodes()) {
+                    *name = node.label();
+                    extend(states, state(info), now);
                 }
                 sleep(PERIOD);
             }
@@ -70,12 +70,12 @@ fn extend(spans: &mut Vec<(u64, u64, &'static str)>, state: &'static str, now: u
     }
 }
 
-fn state(node: &NodeView) -> &'static str {
-    match node.role.as_str() {
-        _ if !node.answers => "down",
-        _ if node.loading.is_some() => "loading",
-        "primary" => "primary",
-        "replica" if node.link == "up" => "replica",
-        _ => "unlinked",
+fn state(info: Option<&Info>) -> &'static str {
+    match info {
+        None => "down",
+        Some(info) if info.is_loading => "loading",
+        Some(info) if info.is_primary() => "primary",
+        Some(info) if info.is_linked() => "replica",
+        Some(_) => "unlinked",
     }
 }

@@ -53,10 +53,10 @@ impl ReplicaCheck<'_> {
     fn compare(&self, group: &mut LocalGroup) -> Result<Option<String>> {
         let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
         let nodes = shard::nodes(&group.layout);
-        let mut order: Vec<usize> =
-            (0..view.nodes.len()).filter(|i| nodes.at(view.nodes[*i].addr).is_some()).collect();
+        let all = Vec::from_iter(view.nodes());
+        let mut order: Vec<usize> = (0..all.len()).filter(|i| nodes.at(all[*i].0.addr()).is_some()).collect();
         // The primary is read last, when it has all that the replicas had.
-        order.sort_by_key(|node| view.nodes[*node].role == "primary");
+        order.sort_by_key(|node| all[*node].1.is_some_and(|info| info.is_primary()));
         let read = |node: &usize| self.read(&mut login(&group.layout, *node)?);
         let mut contents = order.iter().map(read).collect::<Result<Vec<_>>>()?;
         let of_primary = contents.pop().unwrap_or_default();
@@ -66,7 +66,8 @@ impl ReplicaCheck<'_> {
                     let expected = all.get(i).map_or_else(|| "none".to_owned(), u64::to_string);
                     return Ok(Some(format!(
                         "{} is in sync but has other data: element {i} of {key} is {}, and {expected} on the primary",
-                        view.nodes[*node].label, own[i]
+                        view.members[*node].label(),
+                        own[i]
                     )));
                 }
             }

@@ -1,11 +1,10 @@
 //! The old cluster of a migration, and the end of its writes.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, bail, ensure};
 use tanist_client::Client;
 use tanist_observation::Info;
 
+use crate::REPLY_TIMEOUT;
 use crate::cluster::{Cluster, Listed, Map};
 use crate::output::print_stderr;
 
@@ -17,8 +16,6 @@ const MIN_REPLICAS: &str = "min-replicas-to-write";
 const OLDEST_MAJOR: u32 = 7;
 /// With 0, the other directive has no effect.
 const MAX_LAG: &str = "min-replicas-max-lag";
-/// Time limit of a reply. A primary may be forking.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A cluster that serves all slots.
 pub(super) struct Source {
