@@ -32,8 +32,9 @@
 //!
 //! Write a function whose comment has an example of the loss that it prevents, call it where the order of its decision's rules is
 //! listed, and give it a reason in that decision's enum. For a rule that forbids a promotion, that place is the end of
-//! `successor` in `choose`, and for one that forbids resuming it is `RULES` in `resume/guards.rs`. The tests fail until a case in `tests/cases` has that reason, and the
-//! manual's page of reasons is generated from the enums. Names such as B6 refer to `docs/internals/invariants.md`.
+//! `successor` in `choose`, and for one that forbids resuming it is `RULES` in `resume/guards.rs`. The compiler then asks for
+//! the remaining arms, and the tests fail until a case in `tests/cases` has that reason. The manual's page of reasons is generated
+//! from the enums. Names such as B6 refer to `docs/internals/invariants.md`.
 
 #![forbid(unsafe_code)]
 

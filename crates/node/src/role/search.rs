@@ -16,7 +16,7 @@ impl Node {
             None | Some(Verdict::Wait(_)) => {}
             Some(Verdict::Resume(basis)) => self.resume(basis, now, outs),
             Some(Verdict::Follow(primary, lead)) => self.follow_found(primary, lead, now, outs),
-            Some(Verdict::Restore(from)) => self.begin_restore(from, now, outs),
+            Some(Verdict::CopyBack(from)) => self.begin_restore(from, now, outs),
         }
     }
 

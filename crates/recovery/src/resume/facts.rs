@@ -27,7 +27,7 @@ pub struct Past {
     pub has_unknown_peers: bool,
     /// The primary that the configuration names.
     pub configured: Option<Configured>,
-    /// `primary-resume-timeout`; `None` if it waits without a limit.
+    /// `primary-resume-timeout`; `None` if it waits without a limit, as it must with [`Patience::Unlimited`].
     pub timeout: Option<Duration>,
     /// Whose answers it needs even after the timeout.
     pub patience: Patience,
@@ -65,8 +65,8 @@ pub struct Present {
     pub is_fenced: bool,
     /// A sentinel that waits for absent nodes has sent it `TANIST IDLE`.
     pub is_kept_idle: bool,
-    /// The nodes with which it has had a replication link, and which sentinels may have promoted. Empty for a cache, with quorum
-    /// commit, and if an operator has declared it the primary.
+    /// The nodes with which it has had a replication link, and which sentinels may have promoted. Empty for a cache, without
+    /// sentinels, with quorum commit, and if an operator has declared it the primary.
     pub partners: Vec<Address>,
 }
 

@@ -18,7 +18,7 @@ pub(super) const RULES: &[fn(&Search<'_>, &Verdict) -> Option<Delay>] = &[
 /// it could vote for writes that it has not acknowledged.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn await_election(search: &Search<'_>, verdict: &Verdict) -> Option<Delay> {
-    let takes_lead = matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_));
+    let takes_lead = matches!(verdict, Verdict::Resume(_) | Verdict::CopyBack(_));
     (takes_lead && !search.present.may_lead_unelected).then_some(Delay::NeedsElection)
 }
 

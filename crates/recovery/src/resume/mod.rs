@@ -6,10 +6,11 @@
 //! 1. `configured`: without sentinels, a configured primary is followed, unless it is a replica of this node.
 //! 2. `sentinels`: Tanist sentinels assign the role. Other sentinels name the primary, which may be this node.
 //! 3. `replicas`: the node follows a replica that has taken over, and copies back newer data before it resumes.
-//! 4. `guards`: some states forbid resuming, whatever the answers are.
+//! 4. `guards`: some states turn a verdict into a wait.
+//! 5. `configured` again: a node that would resume may follow its configured primary instead.
 //!
-//! If nothing is decided within `primary-resume-timeout`, the node resumes with the data that it has. `histories` compares the
-//! logs of replicas with that of the node.
+//! After `primary-resume-timeout`, three seconds by default, the node stops waiting for silent peers, unless a guard still needs
+//! them. `histories` compares the logs of replicas with that of the node.
 
 mod configured;
 mod facts;
@@ -44,7 +45,7 @@ pub enum Verdict {
     /// It follows this primary.
     Follow(Address, Lead),
     /// It copies the missing part of the log from this former replica, and then asks all peers again.
-    Restore(Address),
+    CopyBack(Address),
 }
 
 /// The result of [`resume`].

@@ -40,7 +40,7 @@ pub enum Awaited {
 }
 
 impl Delay {
-    /// Returns the event that ends the wait.
+    /// Returns the event that ends the wait. The node's log names those peers, and the remedy for an operator.
     #[must_use]
     pub fn awaited(self) -> Awaited {
         match self {

@@ -13,7 +13,7 @@ impl<'a> Search<'a> {
         } else {
             self.by_longest_log(basis).unwrap_or_else(|| Verdict::Resume(self.final_basis(basis)))
         };
-        self.findings.may_lack_data = Some(matches!(verdict, Verdict::Wait(_) | Verdict::Restore(_)));
+        self.findings.may_lack_data = Some(matches!(verdict, Verdict::Wait(_) | Verdict::CopyBack(_)));
         verdict
     }
 
@@ -81,10 +81,11 @@ impl<'a> Search<'a> {
         {
             return Some(Verdict::Wait(Delay::LaterElection));
         }
-        has_more.then(|| Verdict::Restore(address.clone()))
+        has_more.then(|| Verdict::CopyBack(address.clone()))
     }
 
-    /// Returns the reason for resuming when no replica can send more.
+    /// Returns the reason for resuming when no replica can send more. `Alone` is the argument of a node without sentinels. After
+    /// any report the result is `Replicas`, also if the wait for the other replicas has timed out.
     fn final_basis(&self, basis: Basis) -> Basis {
         if basis != Basis::Alone {
             basis

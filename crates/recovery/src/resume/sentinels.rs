@@ -74,7 +74,7 @@ impl<'a> Search<'a> {
     fn while_sentinels_assign(&mut self) -> Verdict {
         let may_copy = !self.past.needs_majority && self.elapsed.total >= ASSIGNMENT_TIME;
         match self.by_replicas(Basis::Sentinels) {
-            Verdict::Restore(from) if may_copy => Verdict::Restore(from),
+            Verdict::CopyBack(from) if may_copy => Verdict::CopyBack(from),
             // Operators must see which replica keeps the sentinels from promoting this node.
             Verdict::Wait(delay) if may_copy && (self.is_timed_out() || self.past.timeout.is_none()) => {
                 Verdict::Wait(delay)

@@ -166,7 +166,7 @@ fn decide(lines: &[&str]) -> String {
         Verdict::Wait(delay) => format!("wait: {delay:?}"),
         Verdict::Resume(basis) => format!("resume: {basis:?}"),
         Verdict::Follow(primary, lead) => format!("follow {}: {lead:?}", primary.host),
-        Verdict::Restore(from) => format!("copy from {}", from.host),
+        Verdict::CopyBack(from) => format!("copy from {}", from.host),
     }];
     result.extend(decision.caveats.iter().map(|caveat| match caveat {
         Caveat::OutdatedPrimary(primary) => format!("configured {} is outdated", primary.host),

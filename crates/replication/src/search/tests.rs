@@ -144,7 +144,7 @@ fn failed_copy_is_repeated_beyond_the_timeout() {
     let answer = |at: &Address, _: &Question| waiting(7, 100 + u64::from(at.port));
     for ms in (0..20_000).step_by(1_000) {
         w.ask(ms, answer);
-        assert_eq!((w.verdict(ms), w.search.may_lack_data()), (Verdict::Restore(address(OTHER)), true));
+        assert_eq!((w.verdict(ms), w.search.may_lack_data()), (Verdict::CopyBack(address(OTHER)), true));
         w.search.restored(&lineage(&[7]), false, at(ms));
         assert_eq!(w.verdict(ms + 999), Verdict::Wait(Delay::Silent));
     }
