@@ -67,8 +67,15 @@ CONFIG = {
     "io-threads": "1",
     "quorum-commit": "no",
 }
-# The settings of runtest-cluster, and a single thread.
-CLUSTER_CONFIG = ["cluster-enabled yes", "appendonly yes", "enable-protected-configs yes", "enable-debug-command yes", "io-threads 1"]
+# The settings of runtest-cluster, and a single thread. The units fill single nodes with DEBUG, which a member of quorum commit refuses.
+CLUSTER_CONFIG = [
+    "cluster-enabled yes",
+    "appendonly yes",
+    "enable-protected-configs yes",
+    "enable-debug-command yes",
+    "io-threads 1",
+    "quorum-commit no",
+]
 
 LINE = re.compile(r"^\[([^\]]+)\]: ?(.*)$")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
