@@ -68,6 +68,9 @@ pub fn node(info: &str, refusal: Option<&str>) -> Status {
     group.failovers = past.own_group.iter().flat_map(|name| past.of(name)).cloned().collect();
     if let Some(error) = refusal {
         group.trouble = format!("Clients get this error: {error}");
+    } else if field("paused_reason") == "client_pause" {
+        let (what, left) = (if field("paused_actions") == "all" { "commands" } else { "writes" }, field("paused_timeout_milliseconds"));
+        group.trouble = format!("All {what} wait for {left} ms more, because of CLIENT PAUSE.");
     }
     Status { source: format!("the node on port {}", field("tcp_port")), groups: vec![group] }
 }
@@ -93,6 +96,8 @@ mod tests {
         assert_eq!(full.groups[0].nodes[0].note, "its disk is full or has failed");
         let refusing = &node("role:master\r\n", Some("OOM no memory")).groups[0];
         assert!(refusing.trouble.ends_with("OOM no memory") && !refusing.nodes[0].note.is_empty());
+        let paused = node("role:master\r\npaused_reason:client_pause\r\npaused_timeout_milliseconds:70\r\n", None);
+        assert_eq!(paused.groups[0].trouble, "All writes wait for 70 ms more, because of CLIENT PAUSE.");
         let replica = node(
             "tcp_port:2\r\nrole:slave\r\nmaster_host:a\r\nmaster_port:1\r\nmaster_link_status:down\r\n",
             None,

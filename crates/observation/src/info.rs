@@ -77,6 +77,8 @@ record! {
         operations_per_second: u64 = "instantaneous_ops_per_sec",
         shutdown_milliseconds: u64 = "shutdown_in_milliseconds",
         start_dir: String = "tanist_start_dir",
+        /// has addresses, separated by spaces.
+        known_sentinels: String = "tanist_known_sentinels",
         unchosen: String = "tanist_unchosen",
         tls_problem: String = "tanist_tls_problem",
         server_certificate_seconds: i64 = "tls_server_cert_expires_in_seconds",

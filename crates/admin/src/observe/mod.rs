@@ -152,6 +152,9 @@ impl Observer {
                     hellos.partition(|(_, group)| Some(group) == self.name.as_ref());
                 named.extend(own.into_iter().map(|(address, _)| (address, Kind::Sentinel)));
                 foreign_sentinels = Some(others);
+                if depth >= Depth::Health && !named.values().any(|kind| *kind == Kind::Sentinel) {
+                    named.extend(stored_sentinels(&visits).map(|address| (address, Kind::Sentinel)));
+                }
             }
             listed.extend(named.keys().cloned());
             named.retain(|address, _| !visits.contains_key(address));
@@ -328,6 +331,17 @@ fn named(visits: &Visits, map: Option<&Map>, depth: Depth) -> BTreeMap<String, K
         }
     }
     all
+}
+
+/// Returns the sentinels that the nodes remember, unless a sentinel has replied. While all are down, nothing else shows that
+/// the group has any.
+fn stored_sentinels(visits: &Visits) -> impl Iterator<Item = String> {
+    let has_sentinel = visits.values().any(|visit| matches!(visit, Visit::Sentinel(_)));
+    let lists = visits.values().filter_map(move |visit| match visit {
+        Visit::Node(node) if !has_sentinel => node.state.info.known_sentinels.as_deref(),
+        _ => None,
+    });
+    lists.flat_map(|list| list.split(' ')).map(str::to_owned)
 }
 
 /// Returns the text of an absence, with the remedy for a missing password.

@@ -52,11 +52,13 @@ impl Source {
     }
 
     fn attempt(&mut self) -> Result<Observation> {
-        // A member that has left since would count as down if it were asked together with the others.
-        let one = |member: &(Kind, String)| {
-            Situation::of(&Target { members: vec![member.clone()], ..self.given.clone() })
-        };
-        let mut attempts = self.known.members.iter().chain(&self.given.members).map(one);
+        // A member that has left since would count as down if it were asked together with the others. But without a
+        // sentinel, a node that has no role names no other one.
+        let (sentinels, nodes): (Vec<_>, Vec<_>) =
+            self.known.members.iter().cloned().partition(|(kind, _)| *kind == Kind::Sentinel);
+        let starts = sentinels.into_iter().map(|one| vec![one]).chain((!nodes.is_empty()).then_some(nodes));
+        let starts = starts.chain(self.given.members.iter().map(|one| vec![one.clone()]));
+        let mut attempts = starts.map(|members| Situation::of(&Target { members, ..self.given.clone() }));
         let first = attempts.next().unwrap_or_else(|| Situation::of(&self.given));
         let situation = first.or_else(|error| attempts.flatten().next().ok_or(error))?;
         let (all, mut groups) = (&situation.deployment, situation.groups());
@@ -83,16 +85,8 @@ impl Source {
             // The group may have been started again with other members or passwords.
             self.known = layout.target();
         } else {
-            // The nodes come last, because only the sentinels list those that are down.
-            let kind = |name: &String| {
-                if all.sentinels.iter().any(|one| one.member.name == *name) {
-                    Kind::Sentinel
-                } else {
-                    Kind::Node
-                }
-            };
+            let kind = |name: &str| if all.sentinel(name).is_some() { Kind::Sentinel } else { Kind::Node };
             self.known.members = readings.keys().map(|name| (kind(name), name.clone())).collect();
-            self.known.members.sort_by_key(|(kind, _)| *kind == Kind::Node);
         }
         Ok(Observation { groups, health: situation.health, readings })
     }

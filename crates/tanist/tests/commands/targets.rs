@@ -2,9 +2,12 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
 
+use tanist_local::group::LocalGroup;
+use tanist_local::process::Signal;
 use tanist_local::{Server, ports};
 
 use crate::support::{GroupDir, call, cluster_topology, command, directory, fails, json_of, succeeds, text};
@@ -12,7 +15,7 @@ use crate::support::{GroupDir, call, cluster_topology, command, directory, fails
 const PASSWORD: &str = "hunter@2";
 
 /// Runs a command in a directory, with these variables.
-fn run(dir: &std::path::Path, variables: &[(&str, &str)], line: &str) -> Output {
+fn run(dir: &Path, variables: &[(&str, &str)], line: &str) -> Output {
     let output =
         command().current_dir(dir).envs(variables.iter().copied()).args(line.split(' ')).output().unwrap();
     assert!(!text(&output).contains("hunter"), "tanist {line}: {}", text(&output));
@@ -152,6 +155,18 @@ fn failover_replaces_the_primary_of_the_chosen_shard_only() {
     fails(run("failover --slot 0"), "has replica-priority 0");
     call(port + 2, "SHUTDOWN");
     fails(run("failover --slot 0"), "nothing was changed");
+}
+
+#[test]
+fn sentinels_that_are_all_down_are_found_through_a_node() {
+    let dir = GroupDir::started("cluster", &[]);
+    let is_stored = || call(dir.port, "INFO default").contains(&format!(":{}", dir.sentinel_port + 2));
+    tanist_local::wait_until("the primary has stored the last sentinel", is_stored);
+    let mut group = LocalGroup::open(Path::new(dir.arg())).unwrap();
+    group.end_members(&[3, 4, 5], Signal::KILL).unwrap();
+    let status = run(&directory("elsewhere"), &[], &format!("status --url redis://{}", ports::local(dir.port)));
+    assert!(!text(&status).contains("Add a host"), "{}", text(&status));
+    fails(status, &format!("{} does not reply", ports::local(dir.sentinel_port)));
 }
 
 #[test]
