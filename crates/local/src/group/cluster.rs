@@ -1,4 +1,5 @@
-//! Makes a cluster of the nodes of a new layout, with the commands that `redis-cli --cluster create` sends.
+//! Makes a cluster of the nodes of a new layout, with the commands that `redis-cli --cluster create` sends. It leaves out those
+//! that an interrupted start has sent.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -28,11 +29,15 @@ pub(super) fn create(
         .nodes()
         .map(|node| connect(node).with_context(|| format!("cannot add {} to the cluster", node.label())));
     let (mut clients, listed): (Vec<Client>, Vec<Listed>) = nodes.collect::<Result<_>>()?;
+    let is_unused = |node: &Listed| node.slots.is_empty() && node.primary.is_none();
     let first = layout.nodes().next().context("there is no node")?;
     let slots = tanist_admin::reshard::even_layout(layout.shards);
     for (i, client) in clients.iter_mut().enumerate() {
-        client.request_line(&format!("CLUSTER SET-CONFIG-EPOCH {}", i + 1))?;
-        if let Some(range) = slots.get(i).and_then(|own| own.ranges().next()) {
+        // A node that has an epoch or knows others refuses this, and needs it no longer.
+        client.call(&["CLUSTER", "SET-CONFIG-EPOCH", &(i + 1).to_string()])?;
+        if let Some(range) =
+            slots.get(i).and_then(|own| own.ranges().next()).filter(|_| is_unused(&listed[i]))
+        {
             client.request_line(&format!("CLUSTER ADDSLOTSRANGE {} {}", range.first, range.last))?;
         }
     }
@@ -48,7 +53,9 @@ pub(super) fn create(
             sleep(Duration::from_millis(20));
         }
     }
-    for (i, client) in clients.iter_mut().enumerate().skip(layout.shards) {
+    for (i, client) in
+        clients.iter_mut().enumerate().skip(layout.shards).filter(|(i, _)| is_unused(&listed[*i]))
+    {
         client.request(&["CLUSTER", "REPLICATE", &listed[i % layout.shards].id])?;
     }
     Ok(())

@@ -119,6 +119,8 @@ pub struct Layout {
     pub sentinel_password: Option<String>,
     /// The `tanist up` that runs the group in the foreground.
     pub supervisor: Option<Identity>,
+    /// Its nodes have not become a group or a cluster yet. A start that was interrupted leaves that to the next one.
+    pub is_forming: bool,
 }
 
 const FILE: &str = "cluster.json";
@@ -357,7 +359,13 @@ impl Layout {
     pub fn left_over(&self) -> Option<PathBuf> {
         let configuration = |path: &PathBuf| self.members.iter().any(|m| self.conf(m) == *path);
         let files = |member: &Member| fs::read_dir(self.member_dir(member)).into_iter().flatten().flatten();
-        self.members.iter().flat_map(files).map(|entry| entry.path()).find(|path| !configuration(path))
+        // An interrupted command leaves the temporary file of a configuration.
+        let lasting = self
+            .members
+            .iter()
+            .flat_map(files)
+            .filter(|entry| !entry.file_name().as_bytes().starts_with(b"temp-"));
+        lasting.map(|entry| entry.path()).find(|path| !configuration(path))
     }
 
     /// Sets the members' addresses, which depend on the network.
@@ -393,6 +401,7 @@ mod tests {
                 password: None,
                 sentinel_password: None,
                 supervisor: None,
+                is_forming: false,
             }
         }
     }

@@ -96,6 +96,7 @@ impl GroupSpec {
             password: directives.password(Kind::Node),
             sentinel_password: directives.password(Kind::Sentinel),
             supervisor: None,
+            is_forming: true,
         };
         layout.set_addresses();
         let addresses = layout.members.iter().map(Member::addr).collect::<BTreeSet<_>>();
@@ -117,7 +118,6 @@ pub struct LocalGroup {
     /// The members, as stored in `cluster.json`.
     pub layout: Layout,
     children: Vec<Child>,
-    is_new: bool,
     lock: Option<Lock>,
     open_dir: Option<File>,
     links: Option<Links>,
@@ -161,7 +161,7 @@ impl LocalGroup {
             Network::Direct => None,
             Network::Proxies | Network::Namespaces => Some(Links::start(&layout)?),
         };
-        Ok(LocalGroup { is_new: true, lock: Some(lock), links, ..LocalGroup::of(layout) })
+        Ok(LocalGroup { lock: Some(lock), links, ..LocalGroup::of(layout) })
     }
 
     /// Returns the links between the hosts, if they can be cut.
@@ -200,7 +200,6 @@ impl LocalGroup {
         LocalGroup {
             layout,
             children: Vec::new(),
-            is_new: false,
             lock: None,
             open_dir: None,
             links: None,
@@ -229,16 +228,18 @@ impl LocalGroup {
     /// called repeatedly, and its error ends the start.
     pub fn start(&mut self, limit: Duration, mut check_stopped: impl FnMut() -> Result<()>) -> Result<()> {
         self.start_all(Kind::Node)?;
-        if self.layout.is_cluster() {
-            self.wait_nodes(Wait::new(limit), &mut check_stopped)?;
-            return if self.is_new { cluster::create(&self.layout, limit, check_stopped) } else { Ok(()) };
-        }
-        if self.is_new {
-            quorum::begin(&self.layout, limit, &mut check_stopped)?;
-        }
-        self.wait_nodes(Wait::new(limit), &mut check_stopped)?;
-        if self.is_new {
+        let (is_forming, is_cluster) = (self.layout.is_forming, self.layout.is_cluster());
+        let first_leads =
+            is_forming && !is_cluster && quorum::begin(&self.layout, limit, &mut check_stopped)?;
+        self.wait_nodes(first_leads, Wait::new(limit), &mut check_stopped)?;
+        if first_leads {
             quorum::wait_members(&self.layout, limit, &mut check_stopped)?;
+        } else if is_forming && is_cluster {
+            cluster::create(&self.layout, limit, check_stopped)?;
+        }
+        if is_forming {
+            self.layout.is_forming = false;
+            self.layout.save()?;
         }
         self.start_all(Kind::Sentinel)
     }
@@ -292,7 +293,13 @@ impl LocalGroup {
         }
     }
 
-    fn wait_nodes(&mut self, mut wait: Wait, mut check_stopped: impl FnMut() -> Result<()>) -> Result<()> {
+    /// Waits until all nodes have loaded their data, and with `are_linked` until the primary has all replicas.
+    fn wait_nodes(
+        &mut self,
+        are_linked: bool,
+        mut wait: Wait,
+        mut check_stopped: impl FnMut() -> Result<()>,
+    ) -> Result<()> {
         let watcher = Watcher::new(Duration::from_millis(500));
         let nodes_only = Layout { members: self.layout.nodes().cloned().collect(), ..self.layout.clone() };
         loop {
@@ -304,7 +311,7 @@ impl LocalGroup {
             let (nodes, infos) = (view.nodes(), view.nodes().filter_map(|(_, info)| info));
             let online = infos.clone().flat_map(|info| &info.replicas).filter(|one| one.is_online).count();
             let ready = infos.filter(|info| !info.is_loading).count();
-            let ready_count = if self.is_new && !self.layout.is_cluster() { online + 1 } else { ready };
+            let ready_count = if are_linked { online + 1 } else { ready };
             if ready_count >= view.members.len() {
                 return Ok(());
             }

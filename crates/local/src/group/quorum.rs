@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::Result;
 use tanist_admin::cluster::Survey;
 use tanist_admin::quorum_commit::{Executor, Step, Wanted};
-use tanist_client::Account;
+use tanist_client::{Account, Client};
 use tanist_config::choice::QuorumCommit;
-use tanist_protocol::members_among;
+use tanist_protocol::{NodeRole, members_among};
 use tanist_topology::{Endpoint, Kind};
 
 use super::{Layout, LocalGroup, View};
@@ -34,15 +34,21 @@ impl LocalGroup {
     }
 }
 
-/// Founds a group whose directories this process has just created, if its configuration has `quorum-commit yes`. So it needs no
-/// other evidence that the nodes are new. The caller finds out why a node does not reply.
+/// Founds a group that has not formed yet, if its configuration has `quorum-commit yes`. So it needs no other evidence that the
+/// nodes are new. Returns `false` if an interrupted start has founded it, and the sentinels must elect its primary now. The caller
+/// finds out why a node does not reply.
 pub(super) fn begin(
     layout: &Layout,
     limit: Duration,
     mut check_stopped: impl FnMut() -> Result<()>,
-) -> Result<()> {
-    _ = take_with_yes(layout, limit, |primary| Step::Set(primary, QuorumCommit::Yes), &mut check_stopped);
-    check_stopped()
+) -> Result<bool> {
+    let mut first_leads = true;
+    _ = with_yes(layout, limit, &mut check_stopped, |address, node| {
+        first_leads =
+            node.status()?.is_none_or(|status| status.role == NodeRole::Primary || status.members.is_none());
+        if first_leads { Step::Set(address, QuorumCommit::Yes).take(node) } else { Ok(()) }
+    });
+    check_stopped().map(|()| first_leads)
 }
 
 /// Waits until all nodes of such a group count.
@@ -52,24 +58,27 @@ pub(super) fn wait_members(
     check_stopped: impl FnMut() -> Result<()>,
 ) -> Result<()> {
     let all = members_among(layout.nodes().count());
-    take_with_yes(layout, limit, |primary| Step::AwaitMembers(primary, all), check_stopped)
+    with_yes(layout, limit, check_stopped, |address, node| Step::AwaitMembers(address, all).take(node))
 }
 
-/// Takes a step on the first node, if that has `quorum-commit yes` and runs.
-fn take_with_yes(
+/// Repeats `work` on the first node until it succeeds, if that has `quorum-commit yes` and runs.
+fn with_yes(
     layout: &Layout,
     limit: Duration,
-    step: impl FnOnce(Endpoint) -> Step,
     check_stopped: impl FnMut() -> Result<()>,
+    mut work: impl FnMut(Endpoint, &mut Client) -> Result<()>,
 ) -> Result<()> {
     let Some(primary) = layout.nodes().next() else { return Ok(()) };
-    let step = step(endpoint(primary.addr()));
     Executor { account: &account(layout), limit }.repeat(check_stopped, || {
         if !primary.alive() {
             return Ok(());
         }
         let mut client = layout.login(primary)?;
-        if client.setting("quorum-commit")? == "yes" { step.take(&mut client) } else { Ok(()) }
+        if client.setting("quorum-commit")? == "yes" {
+            work(endpoint(primary.addr()), &mut client)
+        } else {
+            Ok(())
+        }
     })
 }
 

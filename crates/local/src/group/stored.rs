@@ -28,6 +28,8 @@ pub(super) struct Stored {
     password: Option<String>,
     sentinel_password: Option<String>,
     supervisor: Option<Identity>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    forming: bool,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -64,6 +66,7 @@ impl Stored {
             password: layout.password.clone(),
             sentinel_password: layout.sentinel_password.clone(),
             supervisor: layout.supervisor,
+            forming: layout.is_forming,
         }
     }
 
@@ -86,6 +89,7 @@ impl Stored {
             password: self.password,
             sentinel_password: self.sentinel_password,
             supervisor: self.supervisor,
+            is_forming: self.forming,
         };
         layout.set_addresses();
         Ok(layout)

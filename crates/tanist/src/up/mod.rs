@@ -311,6 +311,7 @@ impl Up {
                 let proxies = usize::from(!group.layout.is_cluster());
                 print_progress(format_args!("starting {} processes in {dir}", all + proxies));
             }
+            up if up == all => print_progress(format_args!("completing the start in {dir}")),
             up => print_progress(format_args!(
                 "starting {} of {all} members in {dir}; the others are running",
                 all - up

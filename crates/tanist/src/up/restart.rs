@@ -35,7 +35,7 @@ pub(super) fn prepare(group: &mut LocalGroup, directives: &Directives) -> Result
     let (up, down): (Vec<&Member>, Vec<&Member>) = layout.members.iter().partition(|m| m.alive());
     if let Some(member) = up.first() {
         let (label, pid) = (member.label(), member.process.map_or(0, |p| p.pid));
-        if down.is_empty() {
+        if down.is_empty() && !layout.is_forming && layout.proxy().is_some() {
             bail!(
                 "the group in {} is already running ({label} has pid {pid}); `{}` shows it, `{}` stops it",
                 dir.display(),

@@ -1043,3 +1043,31 @@ fn up_refuses_a_group_that_cannot_form_and_warns_of_one_that_refuses_writes() {
         succeeds(GroupDir::new("up-warned").up(&options), &format!("does not accept writes ({expected}"));
     }
 }
+
+#[test]
+fn interrupted_first_start_is_finished_by_the_next_one() {
+    for (is_cluster, last_log, signal) in [
+        (false, "node-1/log", Signal::INT),
+        (false, "node-3/log", Signal::KILL),
+        (false, "sentinel-3/log", Signal::KILL),
+        (true, "node-4/log", Signal::INT),
+        (true, "node-4/log", Signal::KILL),
+    ] {
+        let dir = GroupDir::new("interrupted");
+        let file = dir.parent.join("topology");
+        std::fs::write(&file, crate::support::cluster_topology(dir.port)).unwrap();
+        let up = || match is_cluster {
+            true => dir.command(&["up", "--detach", "--topology", file.to_str().unwrap()]),
+            false => dir.up_command(&["--detach"]),
+        };
+        let mut first = up().stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        wait_until(last_log, || dir.path.join(last_log).metadata().is_ok_and(|log| log.len() > 0));
+        Identity::of(first.id() as i32).map(|process| process.signal(signal));
+        // On a busy machine, it may have finished before the signal.
+        if !first.wait().unwrap().success() {
+            succeeds(up().output().unwrap(), "ready");
+        }
+        assert_eq!(dir.status()["agree"], true, "{last_log}: {:#}", dir.status());
+        fails(up().output().unwrap(), "already running");
+    }
+}
