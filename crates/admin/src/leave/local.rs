@@ -23,7 +23,7 @@ const PROXY_SETTINGS: &str = "/etc/default/tanist-proxy";
 pub(super) struct Local {
     pub(super) client: Client,
     port: u16,
-    run_id: String,
+    pub(super) run_id: String,
     /// The id under which sentinels list it. That of a sentinel is in its file, so a clone has the same one.
     listed_id: String,
     /// The systemd service that runs it.

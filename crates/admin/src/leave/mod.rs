@@ -1,13 +1,16 @@
 //! `tanist leave`: removes a host from its group for good.
 //!
 //! The order matters. The members stop first, or they would be added again. Then the primary stops counting the node, and
-//! only then the sentinels, which would otherwise find it again in the primary's list of members.
+//! only then the sentinels, which would otherwise find it again in the primary's list of members. Each of these steps can be
+//! repeated, and the `journal` lets a second run begin after the checks.
 
 mod absence;
+mod journal;
 mod local;
 mod record;
 mod removal;
 pub mod scaling;
+mod this_host;
 mod turn;
 
 use std::thread::sleep;
@@ -15,24 +18,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use tanist_advice::changes::departure::{
-    require_commit, require_majority, require_no_rival, require_replicas, require_sentinels,
-    require_stored_copy, working_primary,
-};
-use tanist_advice::health::group_status;
-use tanist_client::sentinels::{self, PASSWORD_HINT, USER_HINT};
-use tanist_client::{Client, connect, resolve};
-use tanist_observation::QuorumMember;
+use tanist_advice::changes::departure::{require_commit, require_no_rival, working_primary};
+use tanist_client::sentinels::{PASSWORD_HINT, USER_HINT};
+use tanist_client::{Client, connect};
 use tanist_protocol::Removed;
 use tanist_topology::{Endpoint, Kind};
 
-use self::local::Local;
+use self::journal::{Journal, JournalFile};
 use self::removal::{Departure, Remaining};
 use self::turn::Turn;
 use crate::observe::Depth;
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::sentinel_file::OwnSentinel;
-use crate::switchover::Request;
 use crate::target::Group;
 use crate::target::address::HOST;
 use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
@@ -45,7 +42,7 @@ const RETRY: Duration = Duration::from_millis(100);
 ///
 /// On the host that leaves, run it without arguments: it moves the primary away, and stops and disables the node and the
 /// sentinel. The data files stay. For a host that is gone, run it with that host on any other one. Afterwards the host does not
-/// count for quorum commit, and no sentinel lists its node or its sentinel.
+/// count for quorum commit, and no sentinel lists its node or its sentinel. If the command is interrupted, run it again.
 ///
 /// Without HOST, --sentinel names the sentinel that leaves. By default, that is 127.0.0.1:26379 if it replies, or else the one in
 /// /etc/tanist/sentinel.conf.
@@ -107,21 +104,43 @@ impl Leave {
     }
 
     fn leave(&self, target: &Target) -> Result<()> {
-        let mut group = target.group().inspect_err(|error| {
-            if self.gone.is_empty() && crate::local_node::is_gone(error) {
-                print_stderr(
-                    "warning: a node of a cluster leaves with `tanist cluster remove`. In a group, if an earlier attempt was \
-                     interrupted, stop the node of this host, and run `tanist leave HOST` on a host that stays",
-                );
+        let sentinel = target.members.first().map_or("", |(_, address)| address);
+        let file = match self.origin {
+            Origin::Operator => JournalFile::of_port(Endpoint::parse(sentinel, 0)?.port),
+            Origin::Orchestrator => JournalFile::NONE,
+        };
+        let (mut group, unfinished) = match (target.group(), file.read()) {
+            (Err(_), Some(journal)) if self.gone.is_empty() && journal.is_of_this_host(target, sentinel) => {
+                print_progress(format_args!("continuing to leave {}", journal.group));
+                let members =
+                    journal.sentinels.iter().map(|address| (Kind::Sentinel, address.clone())).collect();
+                (
+                    Target { members, name: Some(journal.group.clone()), ..target.clone() }.group()?,
+                    Some(journal),
+                )
             }
-        })?;
+            (Err(error), _) => {
+                if self.gone.is_empty() && local_node::is_gone(&error) {
+                    print_stderr(
+                        "warning: a node of a cluster leaves with `tanist cluster remove`. In a group, if the sentinel of this \
+                         host cannot run, stop the node, and run `tanist leave HOST` on a host that stays",
+                    );
+                }
+                return Err(error);
+            }
+            (Ok(group), _) => (group, None),
+        };
         let _turn = self.await_turn(&mut group)?;
-        let (mut remaining, departure) =
-            if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
+        let (mut remaining, departure) = match unfinished {
+            Some(journal) => self.continue_on_this_host(&mut group, sentinel, &journal)?,
+            None if self.gone.is_empty() => self.stop_this_host(&mut group, &file)?,
+            None => self.find_gone(&mut group, &file)?,
+        };
         let all = departure.listed();
         self.remove(&group, &mut remaining, &departure).with_context(|| {
             format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
         })?;
+        file.remove();
         print_result(format_args!("removed from {}: {all}", group.name))?;
         if departure.may_return.get() {
             print_stderr(
@@ -152,120 +171,8 @@ impl Leave {
         Ok(turn)
     }
 
-    /// Checks that the host can leave, and then stops its members.
-    fn stop_this_host(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
-        let address = group.access.sentinel.clone();
-        let own = resolve(&address)?;
-        if !host::is_local(&own.ip().to_string()) {
-            bail!(
-                "{own} is not on this host. Run `{}` on the host that leaves, or name a host that is gone",
-                group.access.suggest_local("leave")
-            );
-        }
-        let port =
-            self.port.map_or_else(|| environment::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
-        let mut sentinel = Local::new(group.sentinel_account.connect(&address)?, own.port())?;
-        require_permission(&mut sentinel.client, &address)?;
-        let node =
-            local_node::find(port, &group.node_account).and_then(|(_, client)| Local::new(client, port));
-        let mut node = node.with_context(|| {
-            let leave = group.access.suggest_local("leave HOST");
-            format!(
-                "if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays"
-            )
-        })?;
-        let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
-        let (mut remaining, silent) = connect_all(group, others)?;
-        // The entry of a shared id stays, and gets the address of the twin from its next message.
-        let twins = sentinel.twins(group, &mut remaining)?;
-        let leaves = |member: &_| node.is(member) || twins.is_empty() && sentinel.is(member);
-        let mut departure = Departure::default();
-        departure.find(&mut remaining, &group.name, leaves)?;
-        remaining.extend(twins);
-        let is_primary = node.is(&group.describe()?.primary);
-        if !is_primary && !departure.addresses.iter().any(|address| address.port == port) {
-            bail!(
-                "the node on port {port} does not belong to {}; choose another one with --port",
-                group.name
-            );
-        }
-        let id = node.client.status()?.map(|status| status.node_id.to_string());
-        let all = group.observe(Depth::Settings)?;
-        let members = &working_primary(&all)?.members;
-        let is_twin = |at: &Endpoint| node.other_at(at, &group.node_account).is_some();
-        let is_own = |member: &&QuorumMember| {
-            Some(&member.id) == id.as_ref()
-                && (member.is_lost || !member.address.as_ref().is_some_and(is_twin))
-        };
-        departure.ids.extend(members.iter().find(is_own).map(|member| member.id.clone()));
-        require_replicas(&all, &node.client.describe()?)?;
-        require_majority(&all, &departure.ids)?;
-        require_sentinels(remaining.len(), &silent, &all.invocation)?;
-        self.retry(|| Ok(require_stored_copy(&group.observe(Depth::State)?, &node.client.describe()?)?))?;
-        departure.silent = silent;
-
-        if is_primary {
-            let (primary, _) = group.switch_over(self.timeout, Request::Plain)?;
-            print_progress(format_args!("{primary} is the primary now"));
-            // This host's sentinel has led the switchover, and must stay until the replicas have moved.
-            self.retry(|| {
-                let moving = group_status(&group.observe(Depth::State)?)
-                    .nodes
-                    .into_iter()
-                    .find(|node| node.is_up && !node.note.is_empty());
-                Ok(moving.map(|node| format!("{}: {}; nothing was stopped", node.address, node.note)))
-            })?;
-        }
-        // The others must have the new primary from this sentinel before it stops sending it.
-        let primary = group.primary()?;
-        for other in &mut remaining {
-            self.retry(|| {
-                let is_old = node.is(&other.group(&group.name)?.primary);
-                Ok(is_old.then(|| format!("the sentinel {} does not name {primary} yet", other.address)))
-            })?;
-        }
-        // The waits may have been long. After this point, the node stops even if it cannot save its data.
-        working_primary(&group.observe(Depth::State)?)?;
-        let names = removal::group_names(&mut sentinel.client, &group.name)?;
-        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > names.len();
-        node.disable()?;
-        if !has_other_groups {
-            sentinel.disable()?;
-        }
-        names.iter().try_for_each(|name| sentinel.remove(name))?;
-        sentinel.warn_of_proxy(&remaining);
-        if let Some(other) = remaining.first() {
-            group.access.sentinel.clone_from(&other.address);
-        }
-        if !has_other_groups {
-            sentinel.stop(self.timeout)?;
-        }
-        if node.client.status()?.is_some_and(|status| status.role == tanist_protocol::NodeRole::Primary) {
-            let (failover, leave) = (
-                group.access.suggest("failover"),
-                group.access.suggest(&format!("leave {}", departure.listed())),
-            );
-            bail!(
-                "not finished: the node has just become the primary. Run `{failover}`, stop the node, and run `{leave}`"
-            );
-        }
-        // This comes last, because the other sentinels would redirect a node that keeps running.
-        if let Err(e) = node.detach(&primary) {
-            print_stderr(format_args!(
-                "warning: the node may return to {} when it starts again: {e:#}. To prevent that, delete the .state file in \
-                 its dir before that start, and make `replicaof {} 0` the last line of its configuration file",
-                group.name, primary.host
-            ));
-        }
-        node.stop(self.timeout).with_context(|| {
-            let leave = group.access.suggest(&format!("leave {}", departure.listed()));
-            format!("not finished; when the node has stopped, run `{leave}`")
-        })?;
-        Ok((remaining, departure))
-    }
-
     /// Finds the members on the hosts that are gone, and checks that they are.
-    fn find_gone(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
+    fn find_gone(&self, group: &mut Group, file: &JournalFile) -> Result<(Vec<Remaining>, Departure)> {
         let gone: Vec<Endpoint> =
             self.gone.iter().map(|gone| Endpoint::parse(gone, 0)).collect::<Result<_>>()?;
         let is_gone = |member: &Endpoint| gone.iter().any(|gone| host::names(gone, member));
@@ -293,6 +200,12 @@ impl Leave {
                 departure.add(address);
             }
         }
+        let earlier = file.read().filter(|journal| journal.group == group.name);
+        earlier
+            .iter()
+            .flat_map(Journal::addresses)
+            .filter(is_gone)
+            .for_each(|address| departure.add(address));
         if departure.addresses.is_empty() {
             bail!(
                 "{} has no member at {}; `{}` lists the members",
@@ -307,6 +220,7 @@ impl Leave {
         }
         require_commit(&group.name, info, &departure.ids)?;
         departure.silent = silent;
+        file.write(&Journal::new(&group.name, &remaining, &departure, None));
         Ok((remaining, departure))
     }
 

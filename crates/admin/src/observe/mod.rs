@@ -69,7 +69,7 @@ pub trait Network: Sync {
     /// Takes over a connection that is logged in, for the next observation.
     fn keep(&self, _address: &str, _client: Client) {}
 
-    /// Returns such a connection.
+    /// Returns the connection that an earlier observation has left.
     fn take_kept(&self, _address: &str) -> Option<Client> {
         None
     }
@@ -326,7 +326,7 @@ fn named(visits: &Visits, map: Option<&Map>, depth: Depth) -> BTreeMap<String, K
     if all.is_empty() || depth == Depth::Everything {
         for visit in visits.values() {
             let Visit::Node(node) = visit else { continue };
-            let primary = node.state.info.primary().map(|primary| primary.to_string());
+            let primary = node.state.info.primary().filter(|at| at.port != 0).map(|at| at.to_string());
             all.extend(node.state.replicas().chain(primary).map(|address| (address, Kind::Node)));
         }
     }

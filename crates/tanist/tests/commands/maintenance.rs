@@ -333,6 +333,30 @@ fn failover_that_the_last_sentinel_forces_is_reported() {
 }
 
 #[test]
+fn interrupted_leave_is_finished_by_the_same_command() {
+    let group = Group::start(4, "");
+    group.healthy(0);
+    let (node, sentinel) = (group.node(3), group.sentinel(3));
+    let leave = || {
+        let mut command = crate::support::command();
+        command.env("XDG_STATE_HOME", &*group.dir.parent);
+        command
+            .args(["leave", "--port", &(group.port + 3).to_string(), "--sentinel", &sentinel])
+            .output()
+            .unwrap()
+    };
+    // The first run ends after it has stopped the sentinel.
+    assert_eq!(call(&node, "ACL SETUSER default -shutdown"), "OK");
+    crate::support::fails(leave(), "not finished");
+    assert_eq!(call(&node, "ACL SETUSER default +shutdown"), "OK");
+    crate::support::succeeds(leave(), "removed from shop");
+    let state = group.healthy(0);
+    assert_eq!([&state["nodes"], &state["sentinels"]].map(|all| all.as_array().unwrap().len()), [3, 3]);
+    assert!(std::net::TcpStream::connect(&node).is_err(), "the node still runs");
+    crate::support::fails(leave(), "cannot connect");
+}
+
+#[test]
 fn sentinel_that_leaves_is_no_witness() {
     let options = ["--name", "shop", "--nodes", "2", "--sentinels", "3", "--quorum-commit"];
     let dir = GroupDir::started("witness", &options);
