@@ -150,9 +150,9 @@ impl LocalNode {
             None => self.state.is_open || self.login.send(node).is_err(),
         };
         if needs_password {
+            node.request(&["CONFIG", "SET", "requirepass", password])?;
             // An unchanged value has no effect, although the user may have other passwords by now.
             node.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
-            node.request(&["CONFIG", "SET", "requirepass", password])?;
         }
         self.login.establish(node)?;
         let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);

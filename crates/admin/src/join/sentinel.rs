@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use tanist_advice::changes::arrival::{Hosts, Plan};
 use tanist_client::{Client, Value, items, sentinels};
 use tanist_config::SILENT_AFTER_MS;
-use tanist_observation::{Fields, Monitored};
+use tanist_observation::{Fields, Monitored, SentinelInfo};
 use tanist_protocol::{ANONYMOUS_USER, DISCOVERY_COMMANDS};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
 
@@ -199,6 +199,21 @@ fn raised_quorum(quorum: usize, sentinels: usize) -> Option<usize> {
     (quorum == majority(sentinels) && quorum < majority(sentinels + 1)).then_some(quorum + 1)
 }
 
+fn set_quorum<'a>(
+    others: impl Iterator<Item = &'a mut OtherSentinel>,
+    name: &str,
+    quorum: usize,
+) -> Result<()> {
+    let mut config = Configuration::new(Kind::Sentinel, name);
+    config.set_for_group("quorum", quorum.to_string());
+    for other in others {
+        if let Err(e) = other.client.configure(&config) {
+            warn(format_args!("the sentinel {} keeps its quorum: {e}", other.address));
+        }
+    }
+    Ok(print_result(format_args!("the quorum of the sentinels is {quorum} now"))?)
+}
+
 /// Lets a sentinel without a password log in to ours, so that the two can vote together.
 fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
     let address = &other.address;
@@ -251,8 +266,11 @@ impl Started {
         let name = plan.name.as_str();
         let (user, password) = (login.user.as_deref().unwrap_or_default(), login.password.as_str());
         let new = || Configuration::new(Kind::Sentinel, name);
-        let is_member = sentinels::groups(&mut self.client)?.iter().any(|group| group.name == name);
-        if !is_member {
+        let own = sentinels::groups(&mut self.client)?.into_iter().find(|group| group.name == name);
+        // The login comes last, so a group that lacks it and has reached no node is that of an interrupted command.
+        let users = SentinelInfo::read(&self.client.info("default")?)?.users;
+        let lacks_login = users.get(name).is_some_and(String::is_empty);
+        if own.as_ref().is_none_or(|own| own.is_unconfirmed() && lacks_login) {
             self.announce(plan)?;
             let model = self.others.first().and_then(|model| model.group(name)).cloned();
             let count = self.others.len().max(model.as_ref().map_or(1, Monitored::sentinels));
@@ -260,7 +278,9 @@ impl Started {
             let usual = model.as_ref().map(|model| model.quorum);
             let raised = usual.and_then(|quorum| raised_quorum(quorum, count)).filter(|_| is_new);
             let quorum = raised.or(usual).unwrap_or(majority(plan.hosts));
-            self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
+            if own.is_none() {
+                self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
+            }
             let mut settings = std::mem::take(&mut self.example);
             // The sentinels of an existing group show this setting only if they have it.
             let is_foreign = self
@@ -273,11 +293,10 @@ impl Started {
             }
             drop_default_timeouts(&mut settings, is_foreign);
             let mut config = new();
-            config.node_login(user, password);
             for (option, value) in COPIED.iter().filter_map(|option| settings.get_key_value(*option)) {
                 config.set_for_group(option, value);
             }
-            self.client.configure(&config).context("SENTINEL SET")?;
+            self.client.configure(config.node_login(user, password)).context("SENTINEL SET")?;
             for script in ["notification-script", "client-reconfig-script"] {
                 if let Some(path) = settings.get(script) {
                     print_stderr(format_args!(
@@ -286,10 +305,19 @@ impl Started {
                 }
             }
             if let Some(quorum) = raised {
-                self.set_quorum_of_others(name, &quorum.to_string())?;
+                set_quorum(self.others.iter_mut(), name, quorum)?;
             }
             self.report_omissions(name);
             return Ok(());
+        }
+        // An interrupted command may have given only some sentinels the quorum of the larger group.
+        let (count, quorum) = (self.others.len(), own.map_or(0, |own| own.quorum));
+        let is_behind = |other: &&mut OtherSentinel| {
+            other.group(name).is_some_and(|group| raised_quorum(group.quorum, count) == Some(quorum))
+        };
+        let behind = Vec::from_iter(self.others.iter_mut().filter(is_behind));
+        if !behind.is_empty() {
+            set_quorum(behind.into_iter(), name, quorum)?;
         }
         if sentinels::setting(&mut self.client, "announce-ip")?.is_some_and(|ip| is_of_neighbour(plan, &ip)) {
             self.client.configure(new().announce(&plan.this.host, None))?;
@@ -326,18 +354,6 @@ impl Started {
             self.client.request(&learn).with_context(|| format!("the sentinel cannot monitor {host}"))?;
         }
         Ok(())
-    }
-
-    fn set_quorum_of_others(&mut self, name: &str, quorum: &str) -> Result<()> {
-        for other in &mut self.others {
-            if let Err(e) = other
-                .client
-                .configure(Configuration::new(Kind::Sentinel, name).set_for_group("quorum", quorum))
-            {
-                warn(format_args!("the sentinel {} keeps its quorum: {e}", other.address));
-            }
-        }
-        Ok(print_result(format_args!("the quorum of the sentinels is {quorum} now"))?)
     }
 
     /// Warns about the groups and settings of a replaced sentinel. Its groups are not copied, because sentinels do not reveal
