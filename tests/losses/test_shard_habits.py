@@ -96,6 +96,19 @@ def test_cluster_without_its_replicas_returns_after_a_crash(site):
     site.findings.append("the primary has all keys")
 
 
+def test_primaries_can_be_emptied_after_all_replicas_were_reset(site):
+    cluster = site.cluster("quorum-commit auto", "cluster-node-timeout 1000")
+    primaries = [node for node in cluster if node.is_primary()]
+    for node in primaries:
+        node.await_field("tanist_quorum_witnesses", 3)
+    write(_primary(primaries), FIRST)
+    assert [node.call("CLUSTER", "RESET") for node in cluster if node not in primaries] == ["OK"] * 3
+    for node in primaries:
+        node.insist("FLUSHALL")
+        node.insist("CLUSTER", "RESET")
+    site.findings.append("all nodes were reset")
+
+
 def test_new_primary_gets_slots_before_its_replica(site):
     cluster = site.cluster("quorum-commit auto", with_redis_cli=True)
     cluster[0].await_field("tanist_quorum_in_sync", 2)

@@ -15,6 +15,9 @@ use tanist_config::choice::EndpointType;
 use tanist_text::lossless;
 use tanist_types::{LogPos, Mono, NodeId, Now, ShardId};
 
+/// The refusal of `CLUSTER RESET`.
+pub(crate) const RESET_WITH_KEYS: &str =
+    "ERR CLUSTER RESET can't be called with master nodes containing keys";
 /// Distance of the bus port from the port for clients, unless `cluster-port` names it.
 pub(crate) const BUS_PORT_OFFSET: u16 = 10_000;
 /// Maximum size in bytes of the messages that wait for the disk. Further ones reach only this node's subscribers.

@@ -1,4 +1,4 @@
-//! MB3: a member that is stopped or detached announces that, and waits briefly until the list of members omits it.
+//! MB3: a member that is stopped, detached or reset announces that, and waits briefly until the list of members omits it.
 //!
 //! The announcement is a part of its candidacy. A primary that keeps it in the list closes its link, which ends the wait.
 
@@ -6,6 +6,7 @@ use super::Repl;
 use crate::clients::session::SessionId;
 use crate::log::Log;
 use std::time::Duration;
+use tanist_cluster::Reset;
 use tanist_config::ServerConfig;
 use tanist_config::choice::QuorumCommit;
 use tanist_protocol::Candidacy;
@@ -31,6 +32,8 @@ pub(crate) enum Cause {
     Shutdown,
     /// `REPLICAOF` from this session, with this address or with `NO ONE`.
     Detachment(SessionId, Option<Address>),
+    /// `CLUSTER RESET` from this session.
+    Reset(SessionId, Reset),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -97,9 +100,9 @@ impl Repl {
         }
     }
 
-    /// Returns whether a `REPLICAOF` of this session waits for the departure.
+    /// Returns whether a command of this session waits for the departure.
     pub(crate) fn is_detached_by(&self, session: SessionId) -> bool {
-        matches!(self.departure, Some(Departure { cause: Cause::Detachment(by, _), .. }) if by == session)
+        matches!(self.departure, Some(Departure { cause: Cause::Detachment(by, _) | Cause::Reset(by, _), .. }) if by == session)
     }
 
     /// Returns what this replica reports to its primary.

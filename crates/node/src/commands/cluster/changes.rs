@@ -2,10 +2,12 @@
 
 use super::{DISABLED, enabled, known_node, parse_ranges, refused, unknown_node};
 use crate::clients::session::{ReplyMode, Waiting};
-use crate::cluster::BUS_PORT_OFFSET;
+use crate::cluster::{BUS_PORT_OFFSET, RESET_WITH_KEYS};
 use crate::commands::prelude::*;
+use crate::replication::DepartureCause;
 use std::net::IpAddr;
 use tanist_cluster::{Cluster, Refusal, Reset, Route, Urgency};
+use tanist_config::choice::QuorumCommit;
 use tanist_types::{ConfigEpoch, HashSlot, NodeId, Now};
 
 pub(super) const CHANGES: Flags = Flags::of(&[ADMIN, STALE, Flags::NO_ASYNC_LOADING, NO_DATA]);
@@ -172,8 +174,23 @@ fn reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(b"HARD") => Reset::Hard,
         Some(_) => return Err(Error::SYNTAX),
     };
-    if ctx.node.data.total_keys() > 0 && enabled(ctx.node)?.core.leads() {
-        return Err(Error::fixed("ERR CLUSTER RESET can't be called with master nodes containing keys"));
+    let node = &mut *ctx.node;
+    if node.has_keys_to_reset() {
+        return Err(Error::fixed(RESET_WITH_KEYS));
+    }
+    // MB3: operators reset all replicas, and then empty the primaries. The witnesses are gone by then, so those could not drop
+    // their replicas, and would refuse `FLUSHALL`.
+    let can_wait = !ctx.in_transaction && ctx.session.reply_mode == ReplyMode::On;
+    if can_wait
+        && node.config.quorum_commit == QuorumCommit::Auto
+        && node.is_replica()
+        && node.repl.departure.is_none()
+        && node.repl.begin_departure(DepartureCause::Reset(ctx.session.id, reset), &node.log, ctx.now.mono)
+    {
+        node.repl.acknowledge(&node.log, true, ctx.now, ctx.outs);
+        node.repl.mark_dirty();
+        ctx.session.waiting = Some(Waiting::Busy);
+        return Ok(());
     }
     change(ctx, |core, now| {
         core.reset(reset, now);

@@ -77,7 +77,10 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     }
     let sentinels = node.persistent_state().contacts.peers.sentinels();
     if !sentinels.is_empty() {
-        f.put("tanist_known_sentinels", Vec::from_iter(sentinels.iter().map(|one| one.address.to_string())).join(" "));
+        f.put(
+            "tanist_known_sentinels",
+            Vec::from_iter(sentinels.iter().map(|one| one.address.to_string())).join(" "),
+        );
     }
     if let Some(dir) = &node.config.lists.dir_option {
         f.put("tanist_start_dir", dir);
