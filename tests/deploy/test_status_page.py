@@ -163,8 +163,10 @@ def test_remote_group_hangs_and_sets_writes_aside(site, scene):
     wait("the view of another sentinel", lambda: f"127.0.0.1:{sentinels[0].port}no reply" in scene.texts(".card.down"), TIMEOUT)
     for sentinel in sentinels[1:]:
         sentinel.kill()
-    wait("a page without sentinels", lambda: "Sentinels" not in scene.texts("h2"), TIMEOUT)
+    down = {f"127.0.0.1:{sentinel.port}no reply" for sentinel in sentinels}
+    wait("the sentinels that the nodes have stored", lambda: set(scene.texts(".card.down")) == down, TIMEOUT)
     scene.shows(NOT_HEALTHY, "The primary handed over")
+    assert "Add a host" not in " ".join(scene.texts("#verdict"))
     scene.look("no-sentinel")
     for node in nodes:
         node.kill()
@@ -200,6 +202,16 @@ def test_lost_shard_comes_first_and_alone_is_red(scene):
     assert len(scene.texts(".group header .bad")) == 1, scene.texts(".group header .bad")
     assert len(scene.texts(".cards .down")) == len(ports), scene.texts(".cards .down")
     scene.look("lost-shard")
+
+
+def test_shard_that_refuses_writes_comes_first(scene):
+    nodes = scene.up("--shards", "3")
+    scene.serve()
+    scene.shows(HEALTHY)
+    call(nodes[2]["port"], "CONFIG", "SET", "maxmemory", "1")
+    wait("the last shard comes first", lambda: scene.texts(".group h1")[0].endswith("16383"))
+    assert scene.texts(".group header .bad") == [f"Primary: {nodes[2]['address']}"]
+    scene.look("refusing-shard")
 
 
 def test_cluster_loses_the_given_node(site, scene):

@@ -80,6 +80,7 @@ function patch(old, fresh) {
   olds.slice(freshes.length).forEach(child => child.remove());
 }
 
+const hasFaultyPrimary = group => group.nodes.some(node => node.role === "primary" && node.faults?.length > 0);
 const isLost = group => Boolean(group.slots) && group.guarantee === null;
 const prose = text => text.split("`").map((part, i) => i % 2 ? h("code", part) : part);
 const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -174,7 +175,7 @@ function failovers(all) {
 function members(title, all, describe) {
   const faults = member => member.faults?.length ? member.faults : member.note ? [member.note] : [];
   const card = member => h(member.up && !faults(member).length ? `div.card.up.${member.role === "primary" ? "primary" : "other"}` : "div.card.down",
-    h("b", member.address), member.up ? h("p", describe(member)) : h("p.bad", "no reply"), faults(member).map(text => h("p.bad", prose(text))));
+    h("b", member.address), member.up ? h("p", describe(member)) : h("p.bad", member.note?.startsWith("it replies") ? member.note : "no reply"), faults(member).map(text => h("p.bad", prose(text))));
   return h("section", all.length && [h("h2", title), h("div.cards", all.map(card))]);
 }
 
@@ -185,7 +186,7 @@ function groupSection(group, status) {
     h("header", group.name && h("h1", group.name),
       group.slots && h("div.slots", { role: "img", title: `${slots} of 16384 slots` }, group.slots.map(([first, last]) => bar("owned", first, last - first + 1, 16384))),
       group.moves?.map(move => h("p", `Moving to ${move.to}: ${move.moved} of ${move.slots} slots`, h("progress", { max: move.slots, value: move.moved }))),
-      group.trouble ? h("p.bad", prose(group.trouble)) : h("p.good", `Primary: ${group.primary}`),
+      group.trouble ? h("p.bad", prose(group.trouble)) : h(hasFaultyPrimary(group) ? "p.bad" : "p.good", `Primary: ${group.primary}`),
       !group.trouble && status.health?.writes === "fail" && status.groups.some(isLost) && h("p.warning", "It refuses writes until the lost shard is back."),
       group.quorum && [h("p.faint", `Quorum commit: ${group.quorum.summary}`), group.quorum.trouble && h("p.bad", group.quorum.trouble)]),
     members("Nodes", group.nodes, node => [node.role, node.role === "replica" && node.lag !== null && h("span.faint", node.lag ? `, ${bytes(node.lag)} behind` : ", in sync")]),
@@ -233,7 +234,7 @@ function doctorSection(doctor) {
 function content(status) {
   const groups = status.last_groups ?? status.groups;
   // In a cluster, the shards without a primary come first, and then those with another fault.
-  const sections = groups.toSorted((a, b) => isLost(b) - isLost(a) || !a.trouble - !b.trouble).map(group => groupSection(group, status));
+  const sections = groups.toSorted((a, b) => isLost(b) - isLost(a) || hasFaultyPrimary(b) - hasFaultyPrimary(a) || !a.trouble - !b.trouble).map(group => groupSection(group, status));
   if (!status.health) return [sections, h("h2", "More"), h("p.faint", prose("`tanist serve` asks all members, and adds the guarantee, charts and the doctor's findings."))];
   return [verdict(status, status.groups.filter(group => group.slots || status.groups.length === 1)),
     h(status.last_groups ? "div.stale" : "div", sections, setAside(groups.flatMap(group => group.nodes))), doctorSection(status.doctor)];

@@ -66,10 +66,17 @@ pub fn node(info: &str, refusal: Option<&str>) -> Status {
     group.quorum = QuorumStatus::read(|name| fields.get(name).copied());
     let past = FailoverInfo::read(|name| fields.get(name).copied());
     group.failovers = past.own_group.iter().flat_map(|name| past.of(name)).cloned().collect();
+    let connections: u64 =
+        ["connected_clients", "connected_slaves"].into_iter().filter_map(|name| number(field(name))).sum();
     if let Some(error) = refusal {
         group.trouble = format!("Clients get this error: {error}");
+    } else if number(field("maxclients")).is_some_and(|limit| connections >= limit) {
+        group.trouble = "New clients are refused, because the node has reached maxclients.".to_owned();
     } else if field("paused_reason") == "client_pause" {
-        let (what, left) = (if field("paused_actions") == "all" { "commands" } else { "writes" }, field("paused_timeout_milliseconds"));
+        let (what, left) = (
+            if field("paused_actions") == "all" { "commands" } else { "writes" },
+            field("paused_timeout_milliseconds"),
+        );
         group.trouble = format!("All {what} wait for {left} ms more, because of CLIENT PAUSE.");
     }
     Status { source: format!("the node on port {}", field("tcp_port")), groups: vec![group] }
@@ -96,8 +103,16 @@ mod tests {
         assert_eq!(full.groups[0].nodes[0].note, "its disk is full or has failed");
         let refusing = &node("role:master\r\n", Some("OOM no memory")).groups[0];
         assert!(refusing.trouble.ends_with("OOM no memory") && !refusing.nodes[0].note.is_empty());
-        let paused = node("role:master\r\npaused_reason:client_pause\r\npaused_timeout_milliseconds:70\r\n", None);
+        let paused =
+            node("role:master\r\npaused_reason:client_pause\r\npaused_timeout_milliseconds:70\r\n", None);
         assert_eq!(paused.groups[0].trouble, "All writes wait for 70 ms more, because of CLIENT PAUSE.");
+        let full = |clients| {
+            node(&format!("maxclients:3\r\nconnected_slaves:1\r\nconnected_clients:{clients}\r\n"), None)
+        };
+        assert_eq!(
+            [1, 2].map(|clients| full(clients).groups[0].trouble.contains("maxclients")),
+            [false, true]
+        );
         let replica = node(
             "tcp_port:2\r\nrole:slave\r\nmaster_host:a\r\nmaster_port:1\r\nmaster_link_status:down\r\n",
             None,

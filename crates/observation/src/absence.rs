@@ -21,6 +21,8 @@ pub enum Cause {
     Silent,
     /// It runs a script, and refuses other commands.
     Busy,
+    /// It has as many clients as `maxclients` allows.
+    Full,
     /// It rejects the login, or the user lacks a permission.
     Denied,
     /// It is a sentinel that does not monitor the group.
@@ -29,6 +31,14 @@ pub enum Cause {
     Replaced,
     /// Any other error.
     Other,
+}
+
+impl Cause {
+    /// Whether the member runs, and refuses commands because of its load. It must be neither started nor removed.
+    #[must_use]
+    pub fn is_overload(self) -> bool {
+        matches!(self, Cause::Busy | Cause::Full)
+    }
 }
 
 impl Absence {
@@ -47,6 +57,7 @@ impl From<&io::Error> for Absence {
             ErrorKind::ConnectionRefused => Cause::Refused,
             ErrorKind::PermissionDenied => Cause::Denied,
             _ if error.to_string().starts_with("BUSY ") => Cause::Busy,
+            _ if error.to_string().starts_with("ERR max number of clients") => Cause::Full,
             _ => Cause::Other,
         };
         // A server that lacks `AUTH` repeats its arguments, and so the password.

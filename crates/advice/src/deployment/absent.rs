@@ -42,10 +42,7 @@ impl Deployment {
 
     /// Whether a member does not reply, and nothing shows that it runs.
     pub(crate) fn is_gone(&self, member: &Member) -> bool {
-        !member.has_answered()
-            && !member.has_failed_by(Cause::Denied)
-            && !self.is_busy_replica(&member.name)
-            && !self.runs_unreached(member)
+        member.is_unreached() && !self.is_busy_replica(&member.name) && !self.runs_unreached(member)
     }
 
     /// Whether a primary reports that the replica with this name is too busy to acknowledge.
@@ -54,18 +51,21 @@ impl Deployment {
         replicas.any(|replica| replica.is_busy && replica.address.to_string() == name)
     }
 
-    /// Returns what to do about the node with this name, if it runs but is too busy to reply. It must be neither started nor
+    /// Returns what to do about the member with this name, if it runs but is too busy to reply. It must be neither started nor
     /// removed.
     pub(crate) fn remedy_for_busy(&self, name: &str) -> Option<String> {
-        if self.node(name).is_some_and(|node| node.member.has_failed_by(Cause::Busy)) {
-            Some(format!(
+        let member = self.node(name).map(|node| &node.member).or_else(|| Some(&self.sentinel(name)?.member));
+        match member.and_then(|member| member.failure.as_ref()).map(|why| why.cause) {
+            Some(Cause::Busy) => Some(format!(
                 "{name} runs a script that has not ended. Send it `SCRIPT KILL` or `FUNCTION KILL`. If the script has written, \
                  only `SHUTDOWN NOSAVE` ends it; start the node again afterwards"
-            ))
-        } else if self.is_busy_replica(name) {
-            Some(format!("Wait for {name}, which runs, but is too busy to reply"))
-        } else {
-            None
+            )),
+            Some(Cause::Full) => Some(format!(
+                "{name} runs, but has reached `maxclients`. Close some connections of its clients, and then raise that limit"
+            )),
+            _ => self
+                .is_busy_replica(name)
+                .then(|| format!("Wait for {name}, which runs, but is too busy to reply")),
         }
     }
 

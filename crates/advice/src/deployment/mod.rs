@@ -145,7 +145,7 @@ pub struct Watch {
 pub struct Declared {
     /// Its [`Member::name`].
     pub name: String,
-    /// What its users call it, such as `node-1`.
+    /// Its name in messages, such as `node-1`.
     pub label: String,
 }
 
@@ -264,10 +264,15 @@ impl Member {
         self.failure.as_ref().is_some_and(|absence| absence.cause == cause)
     }
 
-    /// Whether it has replied, if only that it is busy or lacks the group.
+    /// Whether it has replied, if only that it is overloaded or lacks the group.
     #[must_use]
     pub fn has_answered(&self) -> bool {
-        self.is_up() || self.has_failed_by(Cause::Busy) || self.has_failed_by(Cause::LacksGroup)
+        self.failure.as_ref().is_none_or(|why| why.cause.is_overload() || why.cause == Cause::LacksGroup)
+    }
+
+    /// Whether it has sent neither a reply nor an error.
+    pub(crate) fn is_unreached(&self) -> bool {
+        !self.has_answered() && !self.has_failed_by(Cause::Denied)
     }
 
     pub(crate) fn is_tanist(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Which writes of a running group a fault of its primary must leave, and which directives would save more of them.
+//! The writes that a running group must keep in a fault of its primary, and the directives that would save more of them.
 
 use serde::Serialize;
 use tanist_config::ServerConfig;
@@ -30,12 +30,12 @@ pub enum Kept {
     Nothing,
 }
 
-/// What a group promises for one fault.
+/// The promise of a group for one fault.
 #[derive(Clone, Debug)]
 pub struct Promise {
     #[allow(missing_docs)]
     pub kept: Kept,
-    /// The same in sentences, with the reason.
+    /// The promise in sentences, with its reason.
     pub text: String,
     /// The directives that would prevent a loss, or most of it.
     pub missing: &'static [&'static str],

@@ -1,7 +1,8 @@
 //! Whether the members of a group agree on its primary, as the sentinel that was asked lists them, or as they are declared.
 
 use tanist_observation::{Cause, Info};
-use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
+use tanist_protocol::info;
+use tanist_protocol::report::{GroupStatus, NodeStatus, QuorumStatus, SentinelStatus};
 
 use super::{Disagreement, declared};
 use crate::deployment::{Deployment, Node, Sentinel, SentinelState};
@@ -11,6 +12,16 @@ use crate::rules::{Lack, Links};
 #[must_use]
 pub fn group_status(deployment: &Deployment) -> GroupStatus {
     judge(deployment).0
+}
+
+/// Returns the quorum commit of the primary at this address, which may not know that address itself.
+pub(crate) fn quorum_of(primary: &Info, address: &str) -> Option<QuorumStatus> {
+    let mut quorum = primary.quorum.clone()?;
+    let own = quorum.members.iter_mut().find(|member| member.state == "primary");
+    if let Some(own) = own.filter(|own| own.address == info::Member::NO_ADDRESS) {
+        address.clone_into(&mut own.address);
+    }
+    Some(quorum)
 }
 
 /// Returns the state of a running group, or of each shard of a cluster.
@@ -72,11 +83,13 @@ impl Deployment {
 /// Returns what is unusual about a node of this group, whose first node is the primary.
 fn note(node: &Node, nodes: &[&Node]) -> Option<String> {
     let Some(info) = node.info() else {
-        return node
-            .member
-            .failure
-            .as_ref()
-            .map(|why| format!("cannot connect to {}: {why}", node.member.name));
+        let why = node.member.failure.as_ref()?;
+        let what = if why.cause.is_overload() {
+            "it replies".to_owned()
+        } else {
+            format!("cannot connect to {}", node.member.name)
+        };
+        return Some(format!("{what}: {why}"));
     };
     if let Some(loading) = info.loading_text() {
         return Some(format!("it {loading}"));
@@ -125,13 +138,13 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
     };
     let of_sentinel = |(address, sentinel): &(&str, &Sentinel)| SentinelStatus {
         address: (*address).to_owned(),
-        is_up: sentinel.member.has_answered(),
+        is_up: sentinel.member.is_up() || sentinel.member.has_failed_by(Cause::LacksGroup),
         view: view(sentinel),
     };
     let mut status = GroupStatus {
         name: deployment.name.clone(),
         primary: primary.cloned(),
-        quorum: info.and_then(|info| info.quorum.clone()),
+        quorum: info.zip(primary).and_then(|(info, address)| quorum_of(info, address)),
         no_quorum_commit: info.and_then(|info| info.no_quorum_commit.clone()),
         nodes: nodes.iter().enumerate().map(of_node).collect(),
         sentinels: sentinels.iter().map(of_sentinel).collect(),
@@ -163,6 +176,7 @@ pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreemen
         let fault = match deployment.node(&node.address).and_then(|node| node.member.failure.as_ref()) {
             None => &node.note,
             Some(why) if why.cause == Cause::Busy => "it replies BUSY",
+            Some(why) if why.cause == Cause::Full => "it refuses new clients",
             Some(_) => "no reply",
         };
         format!("{}: {fault}", deployment.label(&node.address))

@@ -1,5 +1,5 @@
-//! What else must hold if the members are declared in advance, as in the directory of `tanist up`: each of them runs, and all
-//! others know it. Without such a list, a member that nobody knows cannot be missed.
+//! The further checks of members that are declared in advance, as in the directory of `tanist up`: each of them runs, and all
+//! others list it. Without a declaration, a member that is in no list cannot be missed.
 
 use tanist_observation::Cause;
 use tanist_protocol::MAX_WITNESSES;

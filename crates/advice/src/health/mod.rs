@@ -17,13 +17,15 @@ use crate::case::Case;
 use crate::deployment::{Node, NodeState};
 use crate::rules::{Effect, Finding, Lack, Links, Rule, causes};
 use crate::{Capacity, Deployment, Requirements, Survey};
+pub(crate) use agreement::quorum_of;
 pub use agreement::{group_status, groups};
 
 const UNREACHED: &str = "is unreachable at its announced address, although it runs";
 const SET_ADDRESS: &str =
     "Set its `cluster-announce-ip` and `cluster-announce-port` to an address at which all hosts reach it";
 /// A node of a cluster that announces a wrong address can look like one that is down or frozen.
-const CHECK_ADDRESS: &str = "If it runs, check its `cluster-announce-ip` and `cluster-announce-port`";
+const CHECK_ADDRESS: &str =
+    "Start it. If it runs, check its `cluster-announce-ip` and `cluster-announce-port`";
 
 /// Why the members are not in a steady state with one primary for all keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,15 +95,19 @@ impl Disagreement {
     #[must_use]
     pub fn of(deployment: &Deployment) -> Option<Disagreement> {
         match &deployment.survey {
-            Some(survey) => declared::absence(deployment)
-                .map(Disagreement::new)
-                .or_else(|| survey.disagreement().map(|text| Disagreement::of_cluster(survey, text))),
+            Some(survey) => {
+                let of_survey =
+                    || survey.disagreement().map(|text| Disagreement::of_cluster(deployment, survey, text));
+                let mut found = declared::absence(deployment).map(Disagreement::new).or_else(of_survey)?;
+                found.text.extend(survey.lost_shards().map(|name| format!("; no node serves the {name}")));
+                Some(found)
+            }
             None => agreement::judge(deployment).1,
         }
     }
 
     /// Adds the remedy to a sentence about a node that is not at its address.
-    fn of_cluster(survey: &Survey, text: String) -> Disagreement {
+    fn of_cluster(deployment: &Deployment, survey: &Survey, text: String) -> Disagreement {
         let node = survey.map.nodes().iter().find(|node| text.starts_with(&format!("{} ", node.address)));
         let Some((node, why)) = node.and_then(|node| Some((node, survey.failure(&node.id)?))) else {
             return Disagreement::new(text);
@@ -113,7 +119,12 @@ impl Disagreement {
             }
             (Cause::Refused, true) => (format!("{text}. It {UNREACHED}"), SET_ADDRESS),
             (Cause::Refused | Cause::Silent, _) => (text, CHECK_ADDRESS),
-            _ => return Disagreement::new(text),
+            _ => {
+                return Disagreement {
+                    remedy: deployment.remedy_for_busy(&node.address),
+                    ..Disagreement::new(text)
+                };
+            }
         };
         Disagreement { remedy: Some(remedy.to_owned()), ..Disagreement::new(text) }
     }

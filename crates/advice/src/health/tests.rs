@@ -822,6 +822,27 @@ fn declared_members_must_run_and_know_each_other() {
 }
 
 #[test]
+fn node_that_replies_with_an_error_is_neither_absent_nor_misaddressed() {
+    for (cause, remedy) in
+        [(Cause::Busy, "SCRIPT KILL"), (Cause::Full, "maxclients"), (Cause::Denied, "password")]
+    {
+        let mut all = declared_group();
+        all.declared.clear();
+        info(&mut all, 0).replicas.iter_mut().for_each(|replica| replica.lag_seconds = Some(0));
+        stop(&mut all, 1);
+        all.nodes[1].member.failure = Some(Absence::new(cause, "an error"));
+        let needs = Requirements::default();
+        let report = format!("{:?}", crate::examine(&all, &needs, &Capacity::estimate(&needs)).findings);
+        for text in [report, Health::of(&all, Disagreement::of(&all)).missing.concat()] {
+            assert!(
+                text.contains(remedy) && !text.contains("announce-ip") && !text.contains("Start "),
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
 fn one_command_removes_all_members_that_are_gone() {
     let advice = |cause, states, sentinels: &[usize]| {
         let mut all = group(&[1, 2, 3]);

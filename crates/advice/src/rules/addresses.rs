@@ -24,8 +24,7 @@ impl Deployment {
         let is_linked = replicas.any(|name| name == member.name);
         // The sentinels may all reach some node there, as at an address that each host has on a bridge.
         let is_refused = member.has_failed_by(Cause::Refused);
-        !member.is_up()
-            && !member.has_failed_by(Cause::Denied)
+        member.is_unreached()
             && entries.any(|listed| {
                 listed.unreached_at.is_some() || is_linked && (listed.is_unusable || is_refused)
             })
@@ -60,7 +59,7 @@ pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
     let is_connected = || {
         case.running().any(|(_, state)| state.acknowledging_replicas().any(|name| name == node.member.name))
     };
-    !node.member.is_up() && is_connected()
+    node.member.is_unreached() && is_connected()
 }
 
 /// Reports a primary with a replica that is none of the known nodes. That one confirms writes from an unknown place.

@@ -1,6 +1,6 @@
 //! The rules about the present state of a group or shard: its primary, its copies, and its members of quorum commit.
 
-use tanist_observation::{Info, QuorumMember};
+use tanist_observation::{Cause, Info, QuorumMember};
 use tanist_protocol::{GroupMatch, Identity};
 
 use super::Severity::{Critical, Note, Warning};
@@ -126,7 +126,12 @@ fn return_of(case: &Case<'_>, node: &Node) -> String {
     if let Some(remedy) = case.deployment.remedy_for_busy(&node.member.name) {
         return remedy + ".";
     }
-    let text = if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
+    // The settings of a shard whose nodes are all down are not known, but are likely those of the others.
+    let mut running = case.deployment.nodes.iter().filter(|other| other.member.is_up()).peekable();
+    let is_elected_safely = running.peek().is_some() && running.all(Node::has_quorum_commit);
+    let text = if node.member.has_failed_by(Cause::Denied) {
+        "It runs, but rejects the login. Give it the users and passwords of the other nodes."
+    } else if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
         "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node."
     } else if node.sync_problem == Some(SyncProblem::Altered) {
         "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew."
@@ -139,7 +144,7 @@ fn return_of(case: &Case<'_>, node: &Node) -> String {
     } else if !node.is_primary {
         let removal = "Start the node or restore its link, or remove it if it is gone for good";
         return case.deployment.unless_cut_off(removal.to_owned()) + ".";
-    } else if replicas().next().is_none() || replicas().any(|replica| replica.has_quorum_commit()) {
+    } else if replicas().next().is_none() || is_elected_safely || replicas().any(Node::has_quorum_commit) {
         START_OR_REMOVE
     } else if replicas().any(has_heard_it) {
         "Do not replace it, because its replicas still reach it. Remove the cause that the evidence names."

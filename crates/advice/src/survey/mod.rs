@@ -228,6 +228,13 @@ impl Survey {
         self.map.owners().filter(move |primary| !self.map.replicas(primary).chain([*primary]).any(leads))
     }
 
+    /// The names of the shards whose nodes are all down.
+    pub(crate) fn lost_shards(&self) -> impl Iterator<Item = String> {
+        let is_gone = |node: &Listed| self.failure(&node.id).is_some_and(|why| why.cause == Cause::Refused);
+        let is_lost = move |primary: &&Listed| is_gone(primary) && self.map.replicas(primary).all(is_gone);
+        self.map.owners().filter(is_lost).map(Listed::shard_name)
+    }
+
     /// The owner of a slot, if all nodes that reply name the same one.
     pub fn agreed_owner(&self, slot: u16) -> Option<&Listed> {
         let owner = self.map.owner(slot)?;
@@ -307,7 +314,7 @@ impl Survey {
         node.is_failing
             && !self.replies(node)
             && !self.is_replaced(node)
-            && self.failure(&node.id).is_none_or(|why| why.cause != Cause::Busy)
+            && self.failure(&node.id).is_none_or(|why| !why.cause.is_overload())
             && primary.is_some_and(|primary| self.is_undisputed(primary))
     }
 

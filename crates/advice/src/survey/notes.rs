@@ -5,6 +5,7 @@ use tanist_protocol::report::{GroupStatus, MoveStatus, NodeStatus};
 use tanist_protocol::{DiskCondition, MAX_WITNESSES, members_among};
 
 use super::{Files, Reading, Survey};
+use crate::health::quorum_of;
 
 const CLUSTER_IS_DOWN: &str = "reports that the cluster is down";
 const UNJOINED: &str = "the node has not joined a cluster, so 16384 slots have no owner. In containers, the log of the first \
@@ -264,7 +265,7 @@ impl Survey {
             name: primary.shard_name(),
             primary: Some(primary.address.clone()),
             trouble: self.first_note(nodes().filter(|node| !is_result(node))).unwrap_or_default(),
-            quorum: self.reading(primary).and_then(Reading::quorum).cloned(),
+            quorum: self.reading(primary).and_then(|reading| quorum_of(&reading.info, &primary.address)),
             no_quorum_commit: self.reading(primary).and_then(|reading| reading.info.no_quorum_commit.clone()),
             nodes: nodes().map(node).collect(),
             slots: primary.slots.iter().map(|range| [*range.start(), *range.end()]).collect(),

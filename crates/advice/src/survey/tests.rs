@@ -186,7 +186,7 @@ fn node_that_differs_is_named() {
     assert_eq!(
         missing(MAP, |_| self::silent()),
         [
-            "h2:1 cannot be asked: it does not reply. If it runs, check its `cluster-announce-ip` and `cluster-announce-port`"
+            "h2:1 cannot be asked: it does not reply. Start it. If it runs, check its `cluster-announce-ip` and `cluster-announce-port`"
         ]
     );
     assert_eq!(

@@ -32,7 +32,7 @@ pub(crate) fn table(view: &View, columns: Option<usize>) -> String {
     let groups = groups(&view.deployment);
     let mut out = member_table(&nodes(view, &groups), &sentinels(view), Place::of(view), columns);
     for group in &groups {
-        let shard = view.deployment.is_cluster.then(|| format!("{}: ", group.name)).unwrap_or_default();
+        let shard = if view.deployment.is_cluster { format!("{}: ", group.name) } else { String::new() };
         out.extend(group.quorum_text().map(|text| shard + &text));
     }
     out
