@@ -77,7 +77,7 @@ impl Finder {
         (&self.sentinels, self.password.as_deref(), self.key.as_deref())
     }
 
-    /// Returns the number of those.
+    /// Returns the number of sentinels or nodes that it asks.
     pub(crate) fn source_count(&self) -> usize {
         self.sentinels.len()
     }

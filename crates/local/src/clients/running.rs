@@ -36,7 +36,7 @@ pub struct Clients {
     pub(crate) events: Arc<EventLog>,
 }
 
-/// What clients have written.
+/// The writes of clients that have ended.
 pub struct Writes {
     pub(crate) plan: Plan,
     pub(crate) finder: Arc<Finder>,

@@ -45,9 +45,9 @@ pub const PHASES: [&str; 5] = ["writing", "fault", "failover", "recovery", "veri
 pub struct Experiment {
     #[allow(missing_docs)]
     pub fault: Fault,
-    /// Whom it hits, and what is awaited then.
+    /// The victims, and the result that is awaited.
     pub aim: Aim,
-    /// What the clients write.
+    /// The number and the pace of the clients.
     pub load: Load,
     /// Time of writing before the fault.
     pub warm_up: Duration,
@@ -67,7 +67,7 @@ pub struct Experiment {
     pub stop: Arc<AtomicBool>,
 }
 
-/// What an experiment tests.
+/// The purpose of an experiment.
 #[derive(Clone, Debug)]
 pub enum Aim {
     /// The fault hits the primary, and the group must end with all members in agreement.

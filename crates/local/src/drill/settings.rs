@@ -28,7 +28,7 @@ const NODE_DIRECTIVES: [&str; 11] = [
     "maxmemory-policy",
 ];
 
-/// So do those with this prefix.
+/// Prefix of the directives of replication, which are reported too.
 const REPLICATION_PREFIX: &str = "repl-";
 
 /// Directives that affect failovers in a cluster.
@@ -56,7 +56,7 @@ pub struct Settings {
     sentinels: Vec<(String, Option<Values>)>,
     /// Changed directives that Tanist accepts and reports but that have no effect.
     without_effect: Vec<String>,
-    /// `quorum-commit auto` does not show that.
+    /// Whether the nodes have quorum commit, which the value `auto` does not show.
     #[serde(skip)]
     has_quorum_commit: bool,
 }

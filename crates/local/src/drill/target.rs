@@ -1,4 +1,4 @@
-//! What an experiment runs on. Only a local group can have every fault: the others have clients of their own, whose writes
+//! The target of an experiment. Only a local group can have every fault: the others have clients of their own, whose writes
 //! only a planned switchover is certain to keep.
 
 use std::net::SocketAddr;
@@ -24,11 +24,11 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A group, or the shard of a cluster that has the [`DRILLED_SLOT`].
 pub enum Target<'a> {
-    /// One whose processes this command can end and start.
+    /// A group or cluster whose processes this command can end and start.
     Local(&'a mut LocalGroup, Watcher),
     /// A group that `tanist` did not start.
     Group(&'a mut Group),
-    /// Such a cluster.
+    /// A cluster that `tanist` did not start.
     Cluster(&'a mut Cluster),
 }
 

@@ -164,7 +164,8 @@ fn sentinels_that_are_all_down_are_found_through_a_node() {
     tanist_local::wait_until("the primary has stored the last sentinel", is_stored);
     let mut group = LocalGroup::open(Path::new(dir.arg())).unwrap();
     group.end_members(&[3, 4, 5], Signal::KILL).unwrap();
-    let status = run(&directory("elsewhere"), &[], &format!("status --url redis://{}", ports::local(dir.port)));
+    let status =
+        run(&directory("elsewhere"), &[], &format!("status --url redis://{}", ports::local(dir.port)));
     assert!(!text(&status).contains("Add a host"), "{}", text(&status));
     fails(status, &format!("{} does not reply", ports::local(dir.sentinel_port)));
 }
