@@ -164,7 +164,7 @@ def test_remote_group_hangs_and_sets_writes_aside(site, scene):
     for sentinel in sentinels[1:]:
         sentinel.kill()
     down = {f"127.0.0.1:{sentinel.port}no reply" for sentinel in sentinels}
-    wait("the sentinels that the nodes have stored", lambda: set(scene.texts(".card.down")) == down, TIMEOUT)
+    wait("the sentinels that the nodes have stored", lambda: set(scene.texts(".cards .down")) == down, TIMEOUT)
     scene.shows(NOT_HEALTHY, "The primary handed over")
     assert "Add a host" not in " ".join(scene.texts("#verdict"))
     scene.look("no-sentinel")

@@ -103,7 +103,11 @@ impl Deployment {
             names.push(name);
         }
         let (all, leave) = (names.join(", "), self.invocation.leave(&names));
+        // That command needs a sentinel.
+        let lacks_sentinel =
+            !self.sentinels.is_empty() && !self.sentinels.iter().any(|one| one.member.is_up());
         match names.len() {
+            _ if lacks_sentinel => format!("Start {all}"),
             1 => format!("Start {all}, or remove it with `{leave}` if it is gone for good"),
             _ => format!("Start {all}, or remove them with `{leave}` if they are gone for good"),
         }
