@@ -103,7 +103,7 @@ impl Deployment {
             names.push(name);
         }
         let (all, leave) = (names.join(", "), self.invocation.leave(&names));
-        // That command needs a sentinel.
+        // `tanist leave` needs a sentinel that replies.
         let lacks_sentinel =
             !self.sentinels.is_empty() && !self.sentinels.iter().any(|one| one.member.is_up());
         match names.len() {

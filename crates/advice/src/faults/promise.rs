@@ -24,7 +24,7 @@ const ASYNCHRONOUS: &str = "Only writes that a replica had confirmed (the client
 pub enum Kept {
     /// All acknowledged writes.
     Acknowledged,
-    /// Those that a replica had confirmed.
+    /// The writes that a replica had confirmed.
     Confirmed,
     /// None.
     Nothing,
